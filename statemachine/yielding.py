@@ -4,10 +4,14 @@ Code that can take long calls `yield_point` every few milliseconds. The call doe
 `Fiber`, whose owner decides by its own clock whether to suspend it. No result depends on that.
 """
 
-from collections.abc import Callable
-from typing import cast
+from collections.abc import Callable, Collection, Iterable, Iterator
+from itertools import batched, chain
+from typing import Final, cast
 
 from greenlet import getcurrent, greenlet
+
+PACE: Final = 2_048
+"""The items between two yield points, for work that takes a few microseconds for each."""
 
 
 class Pausable[T]:
@@ -93,3 +97,14 @@ def yield_point() -> None:
         current = current.parent
     if current is not None and current.on_yield_point is not None:
         current.on_yield_point()
+
+
+def paced[T](items: Collection[T]) -> Iterable[T]:
+    """Returns the items for one pass, with yield points among them if they are many."""
+    return items if len(items) <= PACE else chain.from_iterable(_batches(items))
+
+
+def _batches[T](items: Iterable[T]) -> Iterator[tuple[T, ...]]:
+    for batch in batched(items, PACE, strict=False):
+        yield batch
+        yield_point()

@@ -1,12 +1,15 @@
 """The base of all values that have an identity, and references to stored values."""
 
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias, override
 
 from msgspec import Struct
 
 Value: TypeAlias = Any
 """A value of a program. `values/kinds.py` lists the classes."""
+
+OBJECT_CLASSES: Final = set[type]()
+"""The subclasses of `HeapObject`. Finding a scalar's class missing here is several times faster than `isinstance`."""
 
 
 class HeapObject:
@@ -15,6 +18,10 @@ class HeapObject:
     __slots__ = ("address",)
 
     address: int
+
+    @override
+    def __init_subclass__(cls) -> None:
+        OBJECT_CLASSES.add(cls)
 
 
 class Reference(Struct, eq=False):

@@ -346,13 +346,14 @@ class Lambda(HeapObject):
             raise type_error(f"<lambda>() takes {len(code.parameters)} arguments but {len(arguments)} were given")
         frame.runtime.spend(code.cost)
         frame.runtime.enter(code.frames)
-        frame.locals.update(zip(code.parameters, arguments, strict=True))
+        for position, parameter in enumerate(code.parameters):
+            frame.locals[parameter] = arguments[position]
         value = code.body(frame)
         frame.runtime.leave(code.frames)
         return value
 
     def key_of(self, item: Value) -> Value:
         """Calls the function for a key that is only compared, and therefore never stored."""
-        key = self(item)
+        key = self.__call__(item)  # The interpreter inlines the call of a method, but not that of an instance.
         self.frame.runtime.fuel += self.code.key_refund
         return key

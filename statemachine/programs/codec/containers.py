@@ -56,7 +56,7 @@ class ArrayType(WireType):
 
     @override
     def owns(self, value: Value) -> bool:
-        return isinstance(value, Sequence | AnySet)
+        return isinstance(value, (Sequence, AnySet))
 
     @override
     def fits(self, value: Value, meter: Meter) -> bool:
@@ -217,7 +217,10 @@ class DictType(WireType):
         for key, item in value.pairs(meter):
             if key is None and version.UNCHECKED_ANNOTATIONS.is_in(meter.language):
                 self.key.read(None, meter, inner, LAX)  # Raises if the key would arrive as the string "null".
-            written, tags = split(self.key.write(key, meter, inner), meter)
+            if type(written := self.key.write(key, meter, inner)) is str:
+                document[written] = self.item_type(written).write(item, meter, inner)
+                continue
+            written, tags = split(written, meter)
             is_native = inner == STRUCT and isinstance(written, Hashable) and type(written) is not StructDocument
             if is_json := type(written) is not str and not is_native:
                 written = compact(written, meter)

@@ -76,6 +76,10 @@ class ScalarType(WireType):
         return type(value) is self.kind
 
     @override
+    def write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
+        return self.dump(value, meter, dialect) if type(value) is self.kind else super().write(value, meter, dialect)
+
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is self.kind:
             meter.spend(_READ_COST)

@@ -10,14 +10,17 @@ only when a program uses it.
 import json
 import re
 from abc import abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from copy import copy
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import cache, cached_property, partial
 from hashlib import blake2b
-from itertools import cycle
+from itertools import count, cycle
+from types import NoneType
 from typing import Any, Final, Protocol, override
+
+from msgspec import Struct
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec import bounds, patterns
@@ -43,11 +46,20 @@ from konik.statemachine.programs.meter import UNLIMITED, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
 from konik.statemachine.programs.values.kinds import ALL_SET, Expired, List, Record, Sequence, Tuple, Uuid
-from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, HashTable, key_token
+from konik.statemachine.programs.values.mappings import (
+    KEY_COST,
+    AnySet,
+    Counter,
+    Dict,
+    HashTable,
+    is_own_token,
+    key_token,
+)
 from konik.statemachine.programs.values.packed import Packable, Packed, lines_of, text_of
 from konik.statemachine.programs.values.pages import PAGE_ITEMS, PagedList
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.text import json_text
+from konik.statemachine.yielding import paced
 
 _DEPTH_MAX: Final = 16
 _DESCRIPTION_MAX: Final = 400
@@ -55,6 +67,11 @@ _DESCRIPTION_MAX: Final = 400
 _MEMBERS_MAX: Final = 1_000
 _PATTERN_MAX: Final = 16_000
 """Compiling a pattern is not metered, so this bounds its time."""
+
+_PAGE_KEYS: Final = PAGE_ITEMS // 2
+_SHARED_KEYS_MAX: Final = 64
+_SHARED_INDEXES_MAX: Final = 32
+_SCALARS: Final = frozenset((NoneType, bool, int, float, str))
 
 _MARKED_PER_UNIT: Final = 2
 """The characters that one unit pays for when a text has unset fields, because each part is then visited."""
@@ -96,6 +113,8 @@ class PartShape:
     depth = 0
     test: Test | None = None
     """Checks the bounds of a document that has matched the pattern. None if the type has none."""
+    keeps_scalars = True
+    """Whether `value` returns each scalar without a tag as it is, and charges nothing."""
 
     def __init__(self, pattern: str) -> None:
         self.pattern = pattern
@@ -110,6 +129,8 @@ class PartShape:
 
 
 class _ScalarShape(PartShape):
+    keeps_scalars = False
+
     def __init__(self, pattern: str, read: Callable[[Document], Value], cost: int = _SCALAR_COST) -> None:
         super().__init__(pattern)
         self._read, self._cost = read, cost
@@ -129,6 +150,7 @@ class _OptionalShape(PartShape):
     def __init__(self, inner: PartShape) -> None:
         super().__init__(patterns.optional(inner.pattern))
         self.inner, self.depth = inner, inner.depth + 1
+        self.keeps_scalars = inner.keeps_scalars
         if test := inner.test:
             self.test = lambda document: document is None or test(document)
 
@@ -145,6 +167,7 @@ class _BoundedShape(PartShape):
     def __init__(self, inner: PartShape, test: Test) -> None:
         super().__init__(inner.pattern)
         self._inner, self.depth = inner, inner.depth + 1
+        self.keeps_scalars = inner.keeps_scalars
         self.test = test if (others := inner.test) is None else lambda document: test(document) and others(document)
 
     @override
@@ -205,6 +228,7 @@ class ContainerShape(PartShape):
     def __init__(self, pattern: str, kind: type[Packable], parts: list[PartShape]) -> None:
         super().__init__(pattern)
         self._kind, self._parts, self.depth = kind, parts, 1 + max([part.depth for part in parts], default=0)
+        self._parts_keep_scalars = all(part.keeps_scalars for part in parts)
 
     def matches(self, text: str) -> bool:
         if (self._with_escapes if "\\" in text else self._without_escapes).fullmatch(text) is None:
@@ -270,7 +294,7 @@ class ContainerShape(PartShape):
         return document
 
     def write(self, document: Document, meter: Meter) -> str:
-        if not version.UNSET_FIELDS.is_in(meter.language):
+        if not meter.has_tags or not version.UNSET_FIELDS.is_in(meter.language):
             return json_text.write_stored(document)
         document, tags = split(document, meter)
         text = json_text.write_stored(document)
@@ -284,16 +308,6 @@ class ContainerShape(PartShape):
         """See `packed.Shape`."""
 
 
-def _lazily(meter: Meter, count: int, item: Callable[[int], Value]) -> PagedList:
-    def page(number: int) -> list[Value]:
-        positions = range(number * PAGE_ITEMS, min(count, (number + 1) * PAGE_ITEMS))
-        meter.overdraw(2 * len(positions))
-        return list(map(item, positions))
-
-    meter.count(2 * count)  # A commit may have to store every item.
-    return PagedList(meter, 0, count, page)
-
-
 class _SequenceShape(ContainerShape):
     """It has the shape of each position, or one for all."""
 
@@ -301,19 +315,28 @@ class _SequenceShape(ContainerShape):
     def admits(self, document: Document) -> bool:
         if type(document) is Tagged and _only_class(document) not in self.variants:
             return False
-        return all(part.admits(item) for part, item in zip(cycle(self._parts), bare(document), strict=False))
+        return all(part.admits(item) for part, item in zip(cycle(self._parts), paced(bare(document)), strict=False))
 
     @override
     def open(self, value: Sequence | AnySet, packed: Packed) -> None:
         items, parts, meter = bare(packed.document), self._parts, packed.meter
         if isinstance(value, AnySet):
             with meter.counting():
-                keys = [parts[0].value(item, meter) for item in items]
-                _open_table(value, packed, keys, _index(keys, meter), lambda number: None)
+                keys = tuple(parts[0].value(item, meter) for item in paced(items))
+                _open_table(value, packed, _index(keys, meter), _Entries(meter, keys, (None,) * len(keys)).page)
             return
-        value.items = packed.content = _lazily(
-            meter, len(items), lambda position: parts[position % len(parts)].value(items[position], meter)
-        )
+
+        def page(number: int) -> list[Value]:
+            start = number * PAGE_ITEMS
+            documents = items[start : start + PAGE_ITEMS]
+            meter.overdraw(2 * len(documents))
+            if len(parts) == 1:
+                read = parts[0].value
+                return [read(document, meter) for document in documents]
+            return [parts[position].value(document, meter) for position, document in enumerate(documents, start)]
+
+        meter.count(2 * len(items))  # A commit may have to store every item.
+        value.items = packed.content = PagedList(meter, 0, len(items), page)
 
 
 class _DictShape(ContainerShape):
@@ -323,31 +346,49 @@ class _DictShape(ContainerShape):
         self._fields = fields
         self._item = item
         self._type = of
+        self._indexes: dict[tuple[str, ...], dict[str, int]] = {}
+        """By the keys of small dicts, because the rows of a table have the same ones."""
 
     @override
     def admits(self, document: Document) -> bool:
         if type(document) is Tagged:
             return False
-        return all(self._fields.get(key, self._item).admits(_item_in(entry)) for key, entry in document.items())
+        entries = paced(document.items())
+        return all(self._fields.get(key, self._item).admits(_item_in(entry)) for key, entry in entries)
 
     @override
     def open(self, value: Dict, packed: Packed) -> None:
         document, meter = bare(packed.document), packed.meter
-        keys = names = list(document)
-        if meter.has_tags and any(map(_key_tag, document.values())):
+        keys = names = (*document,)
+        items = (*document.values(),)
+        packed.is_flat = _SCALARS.issuperset(map(type, items))
+        if not packed.is_flat and meter.has_tags and any(map(_key_tag, items)):
             with meter.counting():
-                keys = [self._key(name, entry, meter) for name, entry in document.items()]
+                keys = tuple(self._key(name, entry, meter) for name, entry in paced(document.items()))
                 index = _index(keys, meter)
         else:
-            index = _index(keys, hashing := _meter())
-            meter.count(hashing.used)
+            index = self._index_of(names, meter)
 
-        def item(number: int) -> Value:
-            name = names[number]
-            entry = document[name]
-            return self._fields.get(name, self._item).value(_item_in(entry) if type(entry) is Tagged else entry, meter)
+        if packed.is_flat and self._parts_keep_scalars:
+            _open_table(value, packed, index, _Entries(meter, keys, items).page)
+        else:
+            _open_table(value, packed, index, _Entries(meter, keys, items, partial(self._value, names, meter)).page)
 
-        _open_table(value, packed, keys, index, item)
+    def _index_of(self, names: tuple[str, ...], meter: Meter) -> dict[str, int]:
+        if (known := self._indexes.get(names)) is not None:
+            meter.count(KEY_COST * len(names))
+            return known.copy()
+        index = _index(names, hashing := _meter())
+        meter.count(hashing.used)
+        if len(names) <= _SHARED_KEYS_MAX and all(map(is_own_token, names)):
+            if len(self._indexes) == _SHARED_INDEXES_MAX:
+                self._indexes.clear()
+            self._indexes[names] = index.copy()
+        return index
+
+    def _value(self, names: tuple[str, ...], meter: Meter, number: int, entry: Document) -> Value:
+        shape = self._fields.get(names[number], self._item)
+        return shape.value(_item_in(entry) if type(entry) is Tagged else entry, meter)
 
     def _key(self, name: str, entry: Document, meter: Meter) -> Value:
         tag = _key_tag(entry)
@@ -371,28 +412,38 @@ def _only_class(document: Document) -> str:
     return document.detail if type(document.detail) is str else ""
 
 
-def _index(keys: list[Value], meter: Meter) -> dict[str, int]:
-    index = {key_token(meter, key): 2 * number for number, key in enumerate(keys)}
+def _index(keys: Collection[Value], meter: Meter) -> dict[str, int]:
+    index = {key_token(meter, key): 2 * number for number, key in enumerate(paced(keys))}
     if len(index) < len(keys):
         raise value_error("two keys of the dict or set are equal")
     return index
 
 
-def _open_table(
-    value: HashTable, packed: Packed, keys: list[Value], index: dict[str, int], item: Callable[[int], Value]
-) -> None:
-    meter = packed.meter
+class _Entries(Struct):
+    """The source of the pages of an opened dict or set."""
 
-    def page(number: int) -> list[Value]:
-        entries: list[Value] = []
-        for position in range(number * PAGE_ITEMS // 2, min(len(keys), (number + 1) * PAGE_ITEMS // 2)):
-            entries += keys[position], item(position)
-        meter.fuel -= 2 * len(entries)
+    meter: Meter
+    keys: tuple[Value, ...]
+    items: tuple[Document, ...]
+    read: Callable[[int, Document], Value] | None = None
+    """Takes the number and the document of an item. It is None if each document is its own value."""
+
+    def page(self, number: int) -> list[Value]:
+        start = number * _PAGE_KEYS
+        keys = self.keys[start : start + _PAGE_KEYS]
+        items = self.items[start : start + _PAGE_KEYS]
+        entries = [*keys, *keys]
+        entries[::2] = keys
+        entries[1::2] = items if self.read is None else map(self.read, count(start), items)
+        self.meter.fuel -= 2 * len(entries)
         return entries
 
-    meter.count(4 * len(keys))  # A commit may have to store every entry.
-    value.entries = packed.content = PagedList(meter, 0, 2 * len(keys), page)
-    value.index, value.first, value.version = index, 0, len(keys)
+
+def _open_table(value: HashTable, packed: Packed, index: dict[str, int], page: Callable[[int], list[Value]]) -> None:
+    size = len(index)
+    packed.meter.count(4 * size)  # A commit may have to store every entry.
+    value.entries = packed.content = PagedList(packed.meter, 0, 2 * size, page)
+    value.index, value.first, value.version = index, 0, size
 
 
 class _RecordShape(ContainerShape):
@@ -407,6 +458,9 @@ class _RecordShape(ContainerShape):
             for position, (key, each) in enumerate(of.format.fields.items())
         ]
         self.test = bounds.of_parts((key, shape.test) for _, key, shape in self._fields)
+        has_other_keys = self._is_tuple or bool(of.format.tag) or any(name != key for name, key, _ in self._fields)
+        self._copies_flat = self._parts_keep_scalars and not has_other_keys
+        """Whether a document that has only its fields, and only scalars in them, equals the record's `fields`."""
 
     @override
     def packed(self, packed: Packed) -> Value:
@@ -426,13 +480,18 @@ class _RecordShape(ContainerShape):
     def open(self, value: Record, packed: Packed) -> None:
         document, meter = packed.document, packed.meter
         meter.spend(2 * len(self._fields))
-        fields, unset = {}, []
-        for name, key, shape in self._fields:
-            if type(item := document[key]) is Tagged and item.name == UNSET:
-                item = item.document
-                unset.append(name)
-            fields[name] = item if type(shape) is PartShape else shape.value(item, meter)
+        packed.is_flat = _SCALARS.issuperset(map(type, document if self._is_tuple else document.values()))
         extra = _FINAL if len(document) > self._size else ""
+        unset = []
+        if packed.is_flat and self._copies_flat and not extra:
+            fields = {**document}
+        else:
+            fields = {}
+            for name, key, shape in self._fields:
+                if type(item := document[key]) is Tagged and item.name == UNSET:
+                    item = item.document
+                    unset.append(name)
+                fields[name] = item if type(shape) is PartShape else shape.value(item, meter)
         if self.description is None:
             unset += value.cls.fields.keys() - fields.keys()
             fields = self._with_current_fields(value.cls, fields, extra, meter)
@@ -514,7 +573,7 @@ class ModuleShapes:
         shape: ContainerShape
         match node:
             case "any":
-                return _AnyShape(partial(self._untyped, dialect), self._codec.link(node), dialect)
+                return _AnyShape(cache(partial(self._untyped, dialect)), self._codec.link(node), dialect)
             case str(name) if (pattern := patterns.scalar(name, dialect)) is not None:
                 return _ScalarShape(pattern, *_PARSERS[name]) if name in _PARSERS else PartShape(pattern)
             case ["enum" | "literal", *_] if dialect == INNER[dialect]:

@@ -35,6 +35,7 @@ from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 
 RUN_ID: Final = "WfRunId"
 _JSON_SCALARS: Final = ("none", "bool", "str", "int", "float")
+_WRITE_COST: Final = 2
 
 
 class OpaqueType(WireType):
@@ -114,6 +115,7 @@ class AnyType(WireType):
             "Counter": DictType(self, self, self, Counter),
             RUN_ID: self.run_id,
         }
+        self._json_scalars = {self.scalars[name].kind: self.scalars[name] for name in _JSON_SCALARS}
         self._tags = {scalar.kind: name for name, scalar in self.scalars.items() if name not in _JSON_SCALARS}
 
     @override
@@ -153,6 +155,9 @@ class AnyType(WireType):
 
     @override
     def write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
+        if dialect != VARIABLE and (scalar := self._json_scalars.get(type(value))) is not None:
+            meter.spend(_WRITE_COST)
+            return scalar.dump(value, meter, dialect)
         _require_class(value, meter)
         document = self._write(value, meter, dialect)
         name = self._tag_of(value, document)
@@ -169,7 +174,7 @@ class AnyType(WireType):
         return None if type(document) is kind else self._tags.get(kind)
 
     def _write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
-        meter.spend(2)
+        meter.spend(_WRITE_COST)
         kind = type(value)
         if kind is datetime and value.tzinfo is None:
             meter.spend(40)
@@ -191,12 +196,12 @@ class AnyType(WireType):
         items = self._list.dump(value, meter, dialect)
         meter.leave(1)
         for position, item in enumerate(value.all()):
-            if isinstance(item, Record | EnumMember):
+            if isinstance(item, (Record, EnumMember)):
                 items[position] = tagged(items[position], "member", [item.cls.name, 0], meter)
         return items if value.maxlen is None else tagged(items, "maxlen", value.maxlen, meter)
 
     def _type_of(self, value: Value) -> WireType:
-        if isinstance(value, Record | EnumMember):
+        if isinstance(value, (Record, EnumMember)):
             return self.classes[value.cls.id]
         if isinstance(value, Dict):
             return self._dict

@@ -61,7 +61,7 @@ _UNLISTED: Final = frozenset(((Decimal, "rotate"), (Uuid, "time")))
 
 def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names: frozenset[str]) -> bool:
     """`names` holds the ids of classes, and the bare names of exceptions after "exception:"."""
-    if isinstance(value, Record | EnumMember):
+    if isinstance(value, (Record, EnumMember)):
         runtime.spend(len(value.cls.bases))
         if value.cls.id in names or not names.isdisjoint(value.cls.bases):
             return True
@@ -83,7 +83,7 @@ def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
     It is for None, a dict, a list, and a built-in class that lacks a name which the tables have for another class.
     """
     require_open(value)
-    has_own_class = isinstance(value, Record | EnumMember | Error | UserClass | BuiltInClass | Zone | TableFunction)
+    has_own_class = isinstance(value, (Record, EnumMember, Error, UserClass, BuiltInClass, Zone, TableFunction))
     library = LIBRARIES[runtime.language]
     is_listed = name in library.methods or name in library.attributes
     if (type(value), name) in _UNLISTED and version.UNLISTED_MEMBERS.is_in(runtime.language):
@@ -131,7 +131,7 @@ def _has_own(runtime: Runtime, value: Value, name: str, /) -> bool:
         return True
     if type(value) is Record:
         value.refuse_extra()
-    if isinstance(value, Record | EnumMember):
+    if isinstance(value, (Record, EnumMember)):
         value.cls.refuse("__getattr__", "__getattribute__")
     elif not any(type(value) in classes for classes in TYPES.values()):
         raise unsupported(f"testing for an attribute of a {type_name(value)} object")

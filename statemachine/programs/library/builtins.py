@@ -66,7 +66,7 @@ def _format(runtime: Runtime, value: Value, specification: str = "", /) -> str:
 @function("type")
 def type_of(runtime: Runtime, value: Value, /) -> Value:
     require_open(value)
-    if isinstance(value, Record | EnumMember):
+    if isinstance(value, (Record, EnumMember)):
         return value.cls
     if isinstance(value, Iterator) and value.python_name == "iterator":
         raise unsupported("the class of an iterator")
@@ -165,7 +165,7 @@ def _all(runtime: Runtime, iterable: Value, /) -> bool:
 def sum_items(runtime: Runtime, iterable: Value, /, start: Value = 0) -> Value:
     """Adds floats with Neumaier's compensation, as Python does since 3.12."""
     items = each(runtime, iterable)
-    if isinstance(start, str | bytes):
+    if isinstance(start, (str, bytes)):
         raise type_error(
             "sum() can't sum strings [use ''.join(seq) instead]"
             if isinstance(start, str)

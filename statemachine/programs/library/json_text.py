@@ -64,10 +64,10 @@ class _Writer:
             return self._string(value)
         if type(value) in _SCALARS:
             return self._emit(json.dumps(value))
-        if isinstance(value, List | Tuple | Dict) and any(original is each for each in enclosing):
+        if isinstance(value, (List, Tuple, Dict)) and any(original is each for each in enclosing):
             raise value_error("Circular reference detected")
         self._runtime.enter()
-        if isinstance(value, List | Tuple | Dict):
+        if isinstance(value, (List, Tuple, Dict)):
             self._container(value, (*enclosing, original), depth)
         elif self._default is not None:
             self.write(self._default(original), enclosing, depth)

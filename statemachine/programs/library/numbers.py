@@ -54,7 +54,7 @@ def _int(runtime: Runtime, value: Value = ABSENT, /, base: int = ABSENT) -> int:
     source = plain(runtime, value)
     if base is not ABSENT and base != 0 and not 2 <= base <= 36:
         raise value_error("int() base must be >= 2 and <= 36, or 0")
-    if isinstance(source, str | bytes):
+    if isinstance(source, (str, bytes)):
         base = 10 if base is ABSENT else base
         numeral = _numeral(runtime, source)
         if len(numeral) > _NUMERAL_MAX and _LIKE_A_NUMERAL.fullmatch(numeral):
@@ -65,7 +65,7 @@ def _int(runtime: Runtime, value: Value = ABSENT, /, base: int = ABSENT) -> int:
             raise value_error(f"invalid literal for int() with base {base}: {to_repr(runtime, source)[:200]}") from None
     if base is not ABSENT:
         raise mismatch("int() can't convert non-string with explicit base", value)
-    if isinstance(source, int | float | Decimal):
+    if isinstance(source, (int, float, Decimal)):
         return whole_number(runtime, source)
     if isinstance(source, Uuid):
         return source.number
@@ -76,10 +76,10 @@ def _int(runtime: Runtime, value: Value = ABSENT, /, base: int = ABSENT) -> int:
 @function("float")
 def _float(runtime: Runtime, value: Value = 0.0, /) -> float:
     source = plain(runtime, value)
-    if isinstance(source, int | float | Decimal):
+    if isinstance(source, (int, float, Decimal)):
         runtime.spend(4)
         return float(source)
-    if not isinstance(source, str | bytes):
+    if not isinstance(source, (str, bytes)):
         raise mismatch(f"float() argument must be a string or a real number, not '{type_name(value)}'", value)
     try:
         return float(_numeral(runtime, source))
@@ -90,7 +90,7 @@ def _float(runtime: Runtime, value: Value = 0.0, /) -> float:
 @function("abs", invalid="date value out of range")
 def _abs(runtime: Runtime, value: Value, /) -> Value:
     number = plain(runtime, value)
-    if not isinstance(number, int | float | Decimal | timedelta):
+    if not isinstance(number, (int, float, Decimal, timedelta)):
         raise mismatch(f"bad operand type for abs(): '{type_name(value)}'", value)
     return in_context(runtime, abs, number) if type(number) is Decimal else abs(number)
 
@@ -98,7 +98,7 @@ def _abs(runtime: Runtime, value: Value, /) -> Value:
 @function("round", invalid="rounded value too large to represent")
 def _round(runtime: Runtime, /, number: Value, ndigits: int | None = None) -> Value:
     value = plain(runtime, number)
-    if not isinstance(value, int | float | Decimal):
+    if not isinstance(value, (int, float, Decimal)):
         raise mismatch(f"type {type_name(number)} doesn't define __round__ method", number)
     if ndigits is None:
         whole_number(runtime, value)
@@ -112,7 +112,7 @@ def _round(runtime: Runtime, /, number: Value, ndigits: int | None = None) -> Va
 
 @function("divmod")
 def _divmod(runtime: Runtime, a: Value, b: Value, /) -> Tuple:
-    if not all(isinstance(plain(runtime, each), int | float | Decimal | timedelta) for each in (a, b)):
+    if not all(isinstance(plain(runtime, each), (int, float, Decimal, timedelta)) for each in (a, b)):
         raise mismatch(f"unsupported operand type(s) for divmod(): '{type_name(a)}' and '{type_name(b)}'", a, b)
     if type(a) is int and type(b) is int:
         return Tuple(runtime, [binary(runtime, "//", a, b), a % b])
@@ -173,7 +173,7 @@ def _decimal(runtime: Runtime, /, value: Value = 0) -> Decimal:
             raise raised("InvalidOperation", "[<class 'decimal.ConversionSyntax'>]") from None
     if isinstance(source, Sequence):
         raise unsupported("Decimal of a tuple")
-    if not isinstance(source, int | float | Decimal):
+    if not isinstance(source, (int, float, Decimal)):
         raise mismatch(f"conversion from {type_name(value)} to Decimal is not supported", value)
     runtime.spend(60 if type(source) is float else 4)
     return in_context(runtime, Decimal, source)

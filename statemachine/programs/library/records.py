@@ -84,7 +84,7 @@ def _copy(runtime: Runtime, value: Value, /) -> Value:
         return List(runtime, value.all().copy())
     if type(value) is Deque:
         return Deque(runtime, value.all().copy(), value.maxlen)
-    if isinstance(value, HeapObject) and not isinstance(value, Tuple | AnySet | Opaque):
+    if isinstance(value, HeapObject) and not isinstance(value, (Tuple, AnySet, Opaque)):
         raise unsupported(f"copying a {type_name(value)} object")
     return value
 
@@ -112,7 +112,7 @@ def _copy_deeply(runtime: Runtime, value: Value, copies: dict[HeapObject, Value]
         value.cls.refuse("__deepcopy__")
         copy = copies[value] = Record(runtime, value.cls, dict.fromkeys(value.fields), value.extra, value.unset)
         copy.fields.update({name: _copy_deeply(runtime, item, copies) for name, item in value.all().items()})
-    elif isinstance(value, Dict | AnySet):
+    elif isinstance(value, (Dict, AnySet)):
         copy = copies[value] = operations.like(runtime, value, []) if isinstance(value, Dict) else type(value)(runtime)
         for key, item in value.pairs(runtime):
             copy.put(runtime, _copy_deeply(runtime, key, copies), _copy_deeply(runtime, item, copies))
@@ -133,7 +133,7 @@ def _converted(runtime: Runtime, value: Value, convert: Callable[[Record], Value
         result: Value = Record(runtime, value.cls, fields) if keeps_names else Tuple(runtime, list(fields.values()))
     elif isinstance(value, Record):
         result = convert(value)
-    elif isinstance(value, List | Tuple):
+    elif isinstance(value, (List, Tuple)):
         result = type(value)(runtime, [_converted(runtime, item, convert, keeps_names) for item in value.all()])
     elif isinstance(value, Deque) and not keeps_names:
         raise unsupported("model_dump of a deque")
@@ -186,7 +186,7 @@ def _model_dump(
     exclude_none: Value = False,
 ) -> Value:
     _require_method(self, "pydantic", "model_dump")
-    if not all(names is None or isinstance(names, AnySet | Sequence) for names in (include, exclude)):
+    if not all(names is None or isinstance(names, (AnySet, Sequence)) for names in (include, exclude)):
         raise unsupported("model_dump with nested include or exclude")
     if mode != "python" and (mode != "json" or truth(exclude_none)):
         raise unsupported("model_dump with this mode and these options")

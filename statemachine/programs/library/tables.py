@@ -47,19 +47,25 @@ class Operation:
         self._takes_rest = rest is not None
         self._rest_classes = _classes(rest.annotation) if rest else ()
         self.keywords = None if any(each.kind is each.VAR_KEYWORD for each in parameters) else self._keywords
-        self._counts = frozenset(range(len(self._required), len(self._positional) + 1))
-        """The numbers of positional arguments that need no further check."""
-        self._positional_classes = [self._classes[name] for name in self._positional]
+        counts = range(len(self._required), len(self._positional) + 1)
+        self._typed_by_count = {count: self._typed(count) for count in counts}
+        """It has the numbers of positional arguments that need no check of the arity."""
+
+    def _typed(self, count: int) -> list[tuple[int, tuple[type, ...]]]:
+        """Returns the positions of the arguments that must have certain classes, each with those classes."""
+        accepted = [self._classes[name] for name in self._positional[:count]]
+        accepted += [self._rest_classes] * (count - len(accepted))
+        return [(number, classes) for number, classes in enumerate(accepted) if classes]
 
     def call(self, runtime: Runtime, arguments: list[Value], keywords: dict[str, Value]) -> Value:
-        count, accepted = len(arguments), self._positional_classes
+        count = len(arguments)
         runtime.spend(_CALL_COST + count)
-        if keywords or count not in self._counts:
+        if keywords or (typed := self._typed_by_count.get(count)) is None:
             self._check_arity(count, keywords)
-            accepted = accepted + [self._rest_classes] * (count - len(accepted))
-        for number, argument in enumerate(arguments):
-            if (classes := accepted[number]) and type(argument) not in classes:
-                arguments[number] = self._converted(runtime, argument, classes)
+            typed = self._typed(count)
+        for number, classes in typed:
+            if type(arguments[number]) not in classes:
+                arguments[number] = self._converted(runtime, arguments[number], classes)
         for name, argument in keywords.items() if keywords else ():
             if name in self._keywords and self._classes[name] and type(argument) not in self._classes[name]:
                 keywords[name] = self._converted(runtime, argument, self._classes[name])

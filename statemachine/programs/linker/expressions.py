@@ -14,10 +14,10 @@ from konik.statemachine.programs.documents import expect, expect_name
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
 from konik.statemachine.programs.library.attributes import get_attribute
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node, starred
-from konik.statemachine.programs.meter import INT_BITS_MAX, TEXT_PER_UNIT
+from konik.statemachine.programs.meter import ENTRY_COST, INT_BITS_MAX, TEXT_PER_UNIT
 from konik.statemachine.programs.objects import Reference, Value
 from konik.statemachine.programs.operations.arithmetic import OPERATORS, UNARY_OPERATORS, binary, unary
-from konik.statemachine.programs.operations.comparison import COMPARISONS, truth
+from konik.statemachine.programs.operations.comparison import COMPARISONS, REALS, truth
 from konik.statemachine.programs.operations.containers import get_item
 from konik.statemachine.programs.operations.formatting import (
     CONVERSIONS,
@@ -30,7 +30,7 @@ from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.storage.packing import SHORT_MAX
 from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import List, Record, Tuple, integer_limit, mismatch, type_name
-from konik.statemachine.programs.values.mappings import TOKEN_MAX, Dict, Set
+from konik.statemachine.programs.values.mappings import KEY_COST, Dict, Set, is_own_token
 
 form: Final = EXPRESSIONS.form
 
@@ -140,6 +140,9 @@ def pair(node: Node, what: str) -> tuple[Node, Node]:
 
 @form("dict")
 def _dict(linking: Linking, *nodes: Node) -> Code:
+    keys = [node[0] if type(node) is list and node else None for node in nodes]
+    if all(map(is_own_token, keys)) and len(set(keys)) == len(keys):
+        return _row(linking, nodes)
     entries = [
         (None, linking.expression(key[1])) if starred(key) else (linking.expression(key), linking.expression(value))
         for key, value in (pair(node, "an entry of a dict") for node in nodes)
@@ -155,6 +158,28 @@ def _dict(linking: Linking, *nodes: Node) -> Code:
             else:
                 raise mismatch(f"'{type_name(other)}' object is not a mapping", other)
         return Dict(frame.runtime, pairs)
+
+    return build
+
+
+def _row(linking: Linking, nodes: Node) -> Code:
+    """Links a dict display whose keys are distinct and their own tokens, so that its index is known in advance."""
+    codes = [linking.expression(part) for node in nodes for part in pair(node, "an entry of a dict")]
+    index = {key: 2 * number for number, (key, _) in enumerate(nodes)}
+    cost = (KEY_COST + ENTRY_COST) * len(index)
+
+    def build(frame: Frame) -> Dict:
+        runtime = frame.runtime
+        entries = [code(frame) for code in codes]
+        row = Dict(runtime)
+        if runtime.try_spend(cost):
+            row.entries = entries
+            row.index = index.copy()
+            row.version = len(index)
+            return row
+        for key, position in index.items():
+            row.put(runtime, key, entries[position + 1])
+        return row
 
     return build
 
@@ -175,10 +200,10 @@ def _link_operation(linking: Linking, node: Node, left: Node, right: Node, in_pl
 
     def compute(frame: Frame) -> Value:
         a, b = first(frame), second(frame)
-        if type(a) is not int or type(b) is not int:
+        if type(a) not in REALS or type(b) not in REALS:
             return binary(frame.runtime, symbol, a, b, in_place)
         result = host_operator(a, b)
-        if result.bit_length() > INT_BITS_MAX:
+        if type(result) is int and result.bit_length() > INT_BITS_MAX:
             raise integer_limit()
         return result
 
@@ -260,7 +285,7 @@ def _item_or_last(linking: Linking, source: Node, index: Node) -> Code:
             items = link_items(linking, nodes)
             linking.depth -= 1
             return lambda frame: items(frame)[-1]
-        case _, str(key) if key.isascii() and key.isprintable() and len(key) <= TOKEN_MAX:
+        case _, str(key) if is_own_token(key):
             return _named_item(linking, source, key)
         case _:
             return _item(linking, source, index)

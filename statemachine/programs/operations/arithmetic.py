@@ -78,10 +78,10 @@ def binary(runtime: Runtime, symbol: str, a: Value, b: Value, in_place: bool = F
 
 def _wrong_operands(symbol: str, a: Value, b: Value, in_place: bool) -> Raised:
     left, right = type_name(a), type_name(b)
-    if symbol == "+" and isinstance(a, str | Sequence):
+    if symbol == "+" and isinstance(a, (str, Sequence)):
         return mismatch(f'can only concatenate {left} (not "{right}") to {left}', b)
-    if symbol == "*" and (isinstance(a, str | bytes | Sequence) or isinstance(b, str | bytes | Sequence)):
-        count = right if isinstance(a, str | bytes | Sequence) else left
+    if symbol == "*" and (isinstance(a, (str, bytes, Sequence)) or isinstance(b, (str, bytes, Sequence))):
+        count = right if isinstance(a, (str, bytes, Sequence)) else left
         return mismatch(f"can't multiply sequence by non-int of type '{count}'", a, b)
     # CPython's message calls the operator "** or pow()", except in its augmented form.
     shown = symbol + "=" if in_place else "** or pow()" if symbol == "**" else symbol
@@ -161,7 +161,7 @@ def _in_place(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
 def _cannot_repeat(runtime: Runtime, count: EnumMember, b: Value) -> bool:
     """In `count *= b`, CPython repeats `b` only if `count` is of a built-in class."""
     is_checked = count.cls.mixin == "int" and version.RARE_TYPE_ERRORS.is_in(runtime.language)
-    return is_checked and isinstance(plain(runtime, b), str | bytes | Sequence)
+    return is_checked and isinstance(plain(runtime, b), (str, bytes, Sequence))
 
 
 def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
@@ -173,27 +173,27 @@ def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
     if symbol in _SET_OPERATORS and any(type(each) is DictView and is_set_like(each) for each in (a, b)):
         return containers.combine_sets(runtime, symbol, a, b, Set)
     a = plain(runtime, a)
-    if symbol == "%" and isinstance(a, str | bytes):
+    if symbol == "%" and isinstance(a, (str, bytes)):
         if isinstance(a, bytes):
             raise unsupported("formatting bytes with %")
         return percent(runtime, a, b)
     b = plain(runtime, b)
     if type(a) in NUMBERS and type(b) in NUMBERS:
         return _numbers(runtime, symbol, a, b)
-    if symbol == "+" and type(a) is type(b) and isinstance(a, str | bytes):
+    if symbol == "+" and type(a) is type(b) and isinstance(a, (str, bytes)):
         runtime.spend_text(len(a) + len(b))
         return a + b
     if symbol == "+" and type(a) is type(b) and isinstance(a, Sequence):
         return _like(runtime, a, a.all() + b.all())
     if symbol == "*":
         for repeated, count in ((a, b), (b, a)):
-            if isinstance(repeated, str | bytes | Sequence) and isinstance(count, int):
+            if isinstance(repeated, (str, bytes, Sequence)) and isinstance(count, int):
                 return _repeated(runtime, repeated, count)
     if type(a) is Counter and type(b) is Counter and symbol in ("+", "-", "|", "&"):
         return _update_counter(runtime, symbol, Counter(runtime, a.pairs(runtime)), b)
     if symbol == "|" and isinstance(a, Dict) and isinstance(b, Dict):
         return containers.merge_dicts(runtime, a, b)
-    if isinstance(a, date | timedelta) or isinstance(b, date | timedelta):
+    if isinstance(a, (date, timedelta)) or isinstance(b, (date, timedelta)):
         return _times(runtime, symbol, a, b)
     return NotImplemented
 
@@ -253,7 +253,7 @@ def _update_counter(runtime: Runtime, symbol: str, target: Counter, other: Count
 
 
 def _times(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
-    if not all(isinstance(each, date | timedelta | int | float) for each in (a, b)):
+    if not all(isinstance(each, (date, timedelta, int, float)) for each in (a, b)):
         return NotImplemented
     runtime.spend(60 if float in (type(a), type(b)) else 15)
     if type(a) is datetime and type(b) is datetime:
@@ -285,7 +285,7 @@ def unary(runtime: Runtime, symbol: str, operand: Value) -> Value:
     value = plain(runtime, operand)
     if isinstance(value, int):
         return checked_int(UNARY_OPERATORS[symbol](int(value)))
-    if symbol != "~" and isinstance(value, float | Decimal | timedelta):
+    if symbol != "~" and isinstance(value, (float, Decimal, timedelta)):
         runtime.spend(4)
         if type(value) is Decimal:
             return checked_decimal(in_context(runtime, UNARY_OPERATORS[symbol], value))

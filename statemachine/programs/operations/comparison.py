@@ -34,6 +34,7 @@ from konik.statemachine.programs.values.mappings import GAP, AnySet, Counter, Di
 Comparison: TypeAlias = Callable[[Meter, Value, Value], bool]
 
 NUMBERS: Final = frozenset((bool, int, float, Decimal))
+REALS: Final = frozenset((int, float))
 _SMALL: Final = frozenset((NoneType, bool, int, float, date, timedelta, timezone, Uuid, BuiltInClass))
 _HOST_TRUTH: Final = frozenset((NoneType, bool, int, float, str, bytes, range, Decimal, timedelta))
 _ORDERS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}

@@ -40,9 +40,9 @@ def format_value(runtime: Runtime, value: Value, specification: str) -> str:
         return to_str(runtime, value)
     if type(value) is EnumMember:
         value = value.value if value.cls.plain_str else to_str(runtime, value)
-    if isinstance(value, date | time):
+    if isinstance(value, (date, time)):
         return strftime(runtime, value, specification)
-    if not isinstance(value, str | int | float | Decimal):
+    if not isinstance(value, (str, int, float, Decimal)):
         raise mismatch(f"unsupported format string passed to {type_name(value)}.__format__", value)
     found = _parse(specification, value)
     width, precision = int(found["width"] or 0), int(found["precision"] or 0)
@@ -190,7 +190,7 @@ def percent(runtime: Runtime, template: str, operand: Value) -> str:
     values = plain(runtime, operand)
     pending = values.all()[::-1] if type(values) is Tuple else [operand]
     runtime.spend(len(pending))
-    subscriptable = isinstance(operand, Dict | List | bytes | range)
+    subscriptable = isinstance(operand, (Dict, List, bytes, range))
 
     def expand(found: re.Match[str]) -> str:
         key, flags, width, precision, code = found.groups()
@@ -232,7 +232,7 @@ def _percent_operand(runtime: Runtime, value: Value, code: str, position: int) -
     number = value.number if type(value) is Uuid and code in "diu" else plain(runtime, value)
     if code in "oxX" and not isinstance(number, int):
         raise mismatch(f"%{code} format: an integer is required, not {type_name(value)}", value)
-    if not isinstance(number, int | float | Decimal):
+    if not isinstance(number, (int, float, Decimal)):
         text = f"%{code} format: a real number is required" if code in "diu" else "must be real number"
         raise mismatch(f"{text}, not {type_name(value)}", value)
     return float(number) if code in "eEfFgG" else whole_number(runtime, number)

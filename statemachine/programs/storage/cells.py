@@ -18,7 +18,7 @@ from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX, Meter
 from konik.statemachine.programs.values.packed import COPIED_PER_UNIT
 from konik.statemachine.programs.values.pages import page_numbers
-from konik.statemachine.yielding import yield_point
+from konik.statemachine.yielding import PACE, paced, yield_point
 
 HEAD: Final = ""
 PAGE: Final = "p"
@@ -263,7 +263,7 @@ class Cells:
     def _store_counts(self) -> list[_Job]:
         """Returns a job for each object whose count has reached 0. Most counts are 1, so that count is not stored."""
         jobs: list[_Job] = []
-        for address, change in self._count_changes.items():
+        for address, change in paced(self._count_changes.items()):
             if change == 0 or (change == 1 and address > self._last_stored_address):
                 continue
             key = object_key(address, _COUNT)
@@ -279,7 +279,10 @@ class Cells:
         return jobs
 
     def _collect(self, jobs: list[_Job], budget: int) -> None:
+        deleted = 0
         while budget > 0 and (jobs or self.header.garbage):
+            if not (deleted := deleted + 1) % PACE:
+                yield_point()
             if not jobs:
                 self.header.garbage -= 1
                 jobs = _payload(self.delete(_garbage_key(self.header.garbage)) or b"|[]")

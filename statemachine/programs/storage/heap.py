@@ -42,8 +42,9 @@ from konik.statemachine.programs.values.mappings import (
     HashTable,
     Set,
 )
-from konik.statemachine.programs.values.packed import Packable, objects_in
+from konik.statemachine.programs.values.packed import Packable, is_unchanged, objects_in
 from konik.statemachine.programs.values.pages import BUCKET_KEYS, PAGE_ITEMS, PagedIndex, PagedList, bucket_number
+from konik.statemachine.yielding import PACE, paced, yield_point
 
 UNBOUND: Final = GAP
 UNREAD: Final = object()
@@ -317,7 +318,10 @@ class Heap:
     def commit(self) -> None:
         """Stores the loaded objects that have changed, and everything new that they or the written names reach."""
         self._is_committing = True
+        visited = 0
         while self._unwritten:
+            if not (visited := visited + 1) % PACE:
+                yield_point()
             if type(value := self._unwritten.pop()) is Cursor:
                 self._store_cursor(value)
             elif value.address not in self._as_loaded or not _has_items(value, self._as_loaded[value.address]):
@@ -341,6 +345,8 @@ class Heap:
                 items.append([value.address])
             elif kind in _NAMES:
                 items.append(self._object_item(value, references))
+            elif kind is float:
+                items.append(float_item(value))
             elif value is None or kind is dict or is_inline(value):
                 items.append(value)
             else:
@@ -358,8 +364,6 @@ class Heap:
 
     def _scalar_item(self, value: Value, references: list[int]) -> Any:
         """A value is paid for once, however often it is repeated, so it is converted only once."""
-        if type(value) is float:
-            return float_item(value)
         if value is GAP:
             return []
         if type(value) in (Decimal, date, Uuid) and len(text := scalar_text(value)) <= _INLINE_MAX:
@@ -419,13 +423,14 @@ class Heap:
         self.cells.write(object_key(address), head, references, self.cells.is_new(address))
         if address in self._old_parts and self._old_parts[address] != parts(head):
             for part, old, new in zip((PAGE, BUCKET), self._old_parts[address], parts(head), strict=True):
-                for number in (*range(old.start, min(old.stop, new.start)), *range(max(old.start, new.stop), old.stop)):
+                dropped = *range(old.start, min(old.stop, new.start)), *range(max(old.start, new.stop), old.stop)
+                for number in paced(dropped):
                     self.cells.delete(object_key(address, part, number))
 
     def _prepare_pages(self, value: Packable, content: PagedList) -> None:
         """Pages that came from text have no cells yet. A stored page has changed if a packed value in it has."""
         if value.packed is None:
-            for number, page in content.pages.items():
+            for number, page in paced(content.pages.items()):
                 for part in objects_in(page):
                     if part.address or self.packing.item(part) is None:
                         content.changed.add(number)
@@ -476,8 +481,9 @@ def _parts(value: Value) -> list[Value]:
     if kind is Cursor:
         return [value.source]
     if kind in _PACKABLE:
-        if (packed := value.packed) is not None and packed.content is None:
-            return []
+        if (packed := value.packed) is not None:
+            if packed.content is None or (packed.is_flat and is_unchanged(value)):
+                return []
         parts = objects_in(value.content())
     else:
         parts = []
@@ -510,6 +516,6 @@ def _changed_buckets(index: dict[str, int] | PagedIndex) -> tuple[int, dict[int,
         return index.count, {number: index.buckets[number] for number in sorted(index.changed)}
     count = len(index) // BUCKET_KEYS + 1
     buckets: dict[int, dict[str, int]] = {number: {} for number in range(count)}
-    for token, position in index.items():
+    for token, position in paced(index.items()):
         buckets[bucket_number(token, count)][token] = position
     return count, buckets

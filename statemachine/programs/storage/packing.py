@@ -5,6 +5,7 @@ holder is stored inside that holder, as `{shape: text}`. Any other has a head ce
 text. Each session that opens a long value parses all of it, so it is stored as ordinary cells after a few of those.
 """
 
+import itertools
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
@@ -12,9 +13,10 @@ from typing import Any, Final
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.codec.shapes import PART_COST, ContainerShape
 from konik.statemachine.programs.meter import Meter
-from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.objects import OBJECT_CLASSES, HeapObject, Value
 from konik.statemachine.programs.storage.cells import PACKED, Cells, object_key
 from konik.statemachine.programs.values.packed import Packable, Packed, is_unchanged
+from konik.statemachine.yielding import PACE, yield_point
 
 SHORT_MAX: Final = 512
 """The characters of a short text."""
@@ -85,14 +87,16 @@ class Packing:
     ) -> None:
         """Counts the references to each unstored object: from `values`, from `loaded`, and from what those reach."""
         holders = self._holders
-        while True:
+        for visited in itertools.count(1):
             for value in values:
-                if isinstance(value, HeapObject) and value.address <= 0:
+                if type(value) in OBJECT_CLASSES and value.address <= 0:
                     holders[value] = count = holders.get(value, 0) + 1
                     if count == 1:
                         loaded.append(value)
             if not loaded:
                 return
+            if not visited % PACE:
+                yield_point()
             values = parts(loaded.pop())
 
     def share(self, values: Iterable[Value]) -> None:

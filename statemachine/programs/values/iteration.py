@@ -2,6 +2,7 @@
 
 import collections.abc
 from collections.abc import Callable, Iterable
+from itertools import count
 from typing import Final, override
 
 from konik.statemachine.programs.errors import raised, unsupported, value_error
@@ -254,7 +255,7 @@ def iterator(meter: Meter, value: Value) -> Iterator:
 def is_iterable(meter: Meter, value: Value) -> bool:
     if type(value) is Record and value.cls.library == "pydantic":
         return True
-    return isinstance(_container(meter, value), Iterator | Sequence | HashTable | DictView | str | bytes | range)
+    return isinstance(_container(meter, value), (Iterator, Sequence, HashTable, DictView, str, bytes, range))
 
 
 def reverse_iterator(meter: Meter, value: Value) -> Iterator:
@@ -285,8 +286,11 @@ def length(meter: Meter, value: Value) -> int:
 
 def each(meter: Meter, value: Value) -> collections.abc.Iterator[Value]:
     """Iterates lazily over a value and charges every item."""
-    if isinstance(value, Sequence) and isinstance(value.items, list) and type(value) is not Deque:
-        return _charged(meter, value.items)
+    if isinstance(value, Sequence) and type(value) is not Deque:
+        if isinstance(value.items, list):
+            return _charged(meter, value.items)
+        meter.spend(OBJECT_COST)
+        return _indexed(meter, value)
     if isinstance(value, (str, range)):
         return _charged(meter, value)
     return _advancing(meter, iterator(meter, value))
@@ -296,6 +300,15 @@ def _charged(meter: Meter, items: Iterable[Value]) -> collections.abc.Iterator[V
     for item in items:
         meter.spend(2)
         yield item
+
+
+def _indexed(meter: Meter, source: Sequence) -> collections.abc.Iterator[Value]:
+    """Gives the items and the fuel of a `Cursor`."""
+    for position in count():
+        meter.spend(4)
+        if position >= len(items := source.items):
+            return
+        yield items[position]
 
 
 def _advancing(meter: Meter, source: Iterator) -> collections.abc.Iterator[Value]:

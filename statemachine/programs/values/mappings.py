@@ -30,6 +30,7 @@ GAP: Final = Ellipsis
 """Takes the place of a removed key, and is the result of looking up a missing one."""
 
 TOKEN_MAX: Final = 40
+KEY_COST: Final = 4
 
 
 class HashTable(Packable):
@@ -74,7 +75,8 @@ class HashTable(Packable):
             self.entries[position + 1] = value
             return
         size = len(self.index)
-        meter.check_size(size + 1)
+        if size >= meter.capacity.items:
+            meter.check_size(size + 1)
         meter.spend(ENTRY_COST)
         # Closing the gaps is optional, so it waits for a session that can afford it.
         if len(self.entries) > 4 * size + 64 and meter.left > 4 * ENTRY_COST * size + 8 * len(self.entries):
@@ -126,7 +128,7 @@ class HashTable(Packable):
     def pairs(self, meter: Meter) -> list[tuple[Value, Value]]:
         meter.spend(4 + len(self.entries))
         entries = self.entries if isinstance(self.entries, list) else self.entries.all()
-        return [pair for pair in zip(entries[::2], entries[1::2], strict=True) if pair[0] is not GAP]
+        return [(entries[at], entries[at + 1]) for at in range(0, len(entries), 2) if entries[at] is not GAP]
 
     def keys(self, meter: Meter) -> list[Value]:
         meter.spend(4 + len(self.entries) // 2)
@@ -202,15 +204,20 @@ class FrozenSet(AnySet):
     python_name = "frozenset"
 
 
+def is_own_token(key: Value) -> bool:
+    """Returns whether `key_token` is sure to give the key itself, for KEY_COST."""
+    return type(key) is str and len(key) <= TOKEN_MAX and key.isascii() and key.isprintable()
+
+
 def key_token(meter: Meter, key: Value) -> str:
     """Returns a short string that two keys share exactly if they are equal. Raises TypeError for an unhashable key."""
-    meter.spend(4)
+    meter.spend(KEY_COST)
     if type(key) is EnumMember or type(key) is Record:
         key.cls.refuse("__eq__", "__hash__")
         if type(key) is EnumMember and key.cls.mixin:
             key = key.value
     # A short string is its own token. All other tokens start with DEL, so such a string must not.
-    if type(key) is str and len(key) <= TOKEN_MAX and key[:1] != "\x7f":
+    if type(key) is str and len(key) <= TOKEN_MAX and not key.startswith("\x7f"):
         return key
     token = f"\x7fn{key}" if type(key) is int else "\x7f" + _describe(meter, key)
     if len(token) <= TOKEN_MAX:
@@ -258,7 +265,7 @@ def _describe(meter: Meter, key: Value) -> str:
         return f"y{key.name}" if kind is BuiltInClass else f"c{key.id}"
     # As in Python, a class with `__eq__` is unhashable unless it is frozen, and so are the views of keys and items.
     if (
-        isinstance(key, MutableSequence | HashTable)
+        isinstance(key, (MutableSequence, HashTable))
         or (kind is Record and key.cls.eq)
         or (kind is DictView and key.part != "values")
     ):
@@ -296,7 +303,7 @@ def _describe_time(meter: Meter, key: date | time | timedelta | timezone) -> str
         return f"z{key.utcoffset(None)}"
     if isinstance(key, timedelta):
         return f"l{key}"
-    if not isinstance(key, datetime | time):
+    if not isinstance(key, (datetime, time)):
         return f"d{key.toordinal()}"
     if isinstance(key, datetime) and isinstance(key.tzinfo, Zone):
         is_ambiguous = meter.is_ambiguous(key)

@@ -17,15 +17,16 @@ A value is decoded at once instead, at about 100 units for each small record, in
 """
 
 from abc import abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from msgspec import Struct
 
 from konik.statemachine.programs.meter import Meter
-from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.objects import OBJECT_CLASSES, HeapObject, Value
 from konik.statemachine.programs.values.pages import PagedList
+from konik.statemachine.yielding import paced
 
 JSON_PER_UNIT: Final = 16
 """The characters that one unit pays for when packed text is checked, parsed or serialised."""
@@ -34,7 +35,6 @@ TAGGED_PER_UNIT: Final = 4
 COPIED_PER_UNIT: Final = 1_024
 
 _CONTENT: Final = frozenset(("items", "fields", "extra", "unset", "entries", "index", "first", "version"))
-_is_object: Final = HeapObject.__instancecheck__
 
 
 class Shape(Protocol):
@@ -69,6 +69,8 @@ class Packed(Struct, eq=False):
     """The guid of the task whose stored result is this text."""
     openings: int = 0
     """How many earlier sessions have opened the value."""
+    is_flat: bool = False
+    """Whether opening has shown that the document has only scalars, so that no walk needs to visit its parts."""
 
     def open(self, value: Packable) -> None:
         self.meter.spend(10)
@@ -129,9 +131,12 @@ def lines_of(text: str) -> tuple[str, str, str]:
 
 def objects_in(content: PagedList | list[Value] | dict[str, Value]) -> list[Value]:
     """Returns the parts that are objects, and loads nothing."""
+    parts: Iterable[Value]
     if isinstance(content, dict):
-        return [*filter(_is_object, content.values())]
-    return [*filter(_is_object, content if isinstance(content, list) else chain(*content.pages.values()))]
+        parts = content.values()
+    else:
+        parts = content if isinstance(content, list) else chain(*content.pages.values())
+    return [part for part in parts if type(part) in OBJECT_CLASSES]
 
 
 def is_unchanged(value: HeapObject, allows: Callable[[HeapObject], bool] | None = None) -> bool:
@@ -142,7 +147,9 @@ def is_unchanged(value: HeapObject, allows: Callable[[HeapObject], bool] | None 
         return True
     if type(content) is PagedList and (value.content() is not content or content.changed):
         return False
-    for part in objects_in(content):
+    if packed.is_flat:
+        return True
+    for part in paced(objects_in(content)):
         packed.meter.fuel -= 3
         if not (is_unchanged(part, allows) and (allows is None or allows(part))):
             return False

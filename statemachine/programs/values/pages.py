@@ -6,12 +6,14 @@ from typing import Final
 
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Reference, Value
+from konik.statemachine.yielding import PACE, yield_point
 
 PAGE_ITEMS: Final = 32
 BUCKET_KEYS: Final = 16
 """The average number of keys in one bucket of an index."""
 
 _PAGES_IN_FRONT: Final = 2**32
+_PAGES_PER_YIELD: Final = PACE // PAGE_ITEMS
 
 
 class PagedList:
@@ -49,6 +51,8 @@ class PagedList:
         page = self.pages.get(number)
         if page is None:
             page = self.pages[number] = self._read(number)
+            if not len(self.pages) % _PAGES_PER_YIELD:
+                yield_point()
         return page
 
     def _changed_page(self, number: int) -> list[Value]:
@@ -56,11 +60,12 @@ class PagedList:
         return self.page(number)
 
     def __getitem__(self, index: int) -> Value:
-        number, offset = divmod(self.start + index, PAGE_ITEMS)
+        position = self.start + index
         self._meter.fuel -= 3
-        value = (self.pages.get(number) or self.page(number))[offset]
+        page = self.pages.get(position // PAGE_ITEMS) or self.page(position // PAGE_ITEMS)
+        value = page[position % PAGE_ITEMS]
         if type(value) is dict:
-            value = self.pages[number][offset] = self._restore(value)
+            value = page[position % PAGE_ITEMS] = self._restore(value)
         return value.load() if type(value) is Reference else value
 
     def __setitem__(self, index: int, value: Value) -> None:
