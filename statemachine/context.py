@@ -29,8 +29,12 @@ from konik.statemachine.security.identity import CallerIdentity, name_in, unpack
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import (
     DEFINITIONS,
+    KEPT_VALUES,
+    SCHEDULED_WF_RUNS,
     STRUCT_DEFS,
     TASK_RUNS,
+    VARIABLES,
+    WF_RUNS,
     WF_SPECS,
     Table,
     deleted_wf_spec_key,
@@ -45,8 +49,15 @@ from konik.statemachine.values import work
 from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.struct_defs import LATEST
 from konik.statemachine.version.release import THIS, Release
+from konik.statemachine.yielding import yield_point
 
 _DEFINITIONS = frozenset(DEFINITIONS.values())
+
+_LARGE_BYTES: dict[Table[Any], int] = {
+    **dict.fromkeys((VARIABLES, KEPT_VALUES, SCHEDULED_WF_RUNS), limits.LARGE_VALUE_BYTES_MAX - limits.VALUE_BYTES_MAX),
+    TASK_RUNS: 2 * limits.LARGE_VALUE_BYTES_MAX,
+}
+"""What large values add to the size limit of an object. A TaskRun holds its arguments and its result."""
 
 
 Counted = tuple[tuple[Any, ...], str, int]
@@ -570,7 +581,8 @@ class Context(Reader):
         Rejection.
         """
         size = message.ByteSize()
-        self.require_capacity(table, size + grows_by)
+        if size + grows_by > self.bytes_max:
+            self.require_capacity(table, size + grows_by, self._large_bytes(table, key, message))
         self.spend(work.PER_OBJECT + size // work.STORED_BYTES_PER_UNIT)
         self.save(table, key, message)
 
@@ -679,7 +691,8 @@ class Context(Reader):
             self.txn.delete(key)
         else:
             if len(raw) > self.bytes_max:
-                raise _too_large(self.txn, table, len(raw))
+                self.require_capacity(table, len(raw), self._large_bytes(table, key, message))
+                yield_point()
             self.txn.put(key, raw)
         if table in counts.COUNTED:
             counts.update(self, table, stored, message, slot.was)
@@ -690,10 +703,35 @@ class Context(Reader):
             self.written.append(Written(self.tenant, table, key, stored, raw, slot.was, status))
         slot.stored, slot.was = raw, status
 
-    def require_capacity(self, table: Table[Any], size: int) -> None:
+    def require_capacity(self, table: Table[Any], size: int, large_bytes: int = 0) -> None:
         """Raises Rejection if an object of that size is too large to store."""
-        if size > self.bytes_max:
-            raise _too_large(self.txn, table, size)
+        if size > self.bytes_max + large_bytes:
+            raise _too_large(self.txn, table, size, limits.OBJECT_BYTES_MAX + large_bytes)
+
+    def _large_bytes(self, table: Table[Any], key: bytes, message: Any) -> int:
+        """Returns how far large values may take the object beyond `bytes_max`.
+
+        An object that has them keeps that capacity if its run moves to an earlier language version.
+        """
+        if table not in _LARGE_BYTES or not version.LARGE_RUNS.is_active(self.txn):
+            return 0
+        if not has_large_value(self.txn.get(key) or b""):
+            plan = self._plan_of_owner(table, key, message)
+            if plan is None or not plan.has_large_values:
+                return 0
+        return _LARGE_BYTES[table]
+
+    def _plan_of_owner(self, table: Table[Any], key: bytes, message: Any) -> Plan | None:
+        if table is not SCHEDULED_WF_RUNS:
+            prefix = key[: keys.end_of_wf_run(key)]
+            run = self.derived.get(prefix)  # A new run is saved after its Variables.
+            message = self.load(WF_RUNS, prefix + keys.PART_WF_RUN) if run is None else run.wf_run
+        return None if message is None else self.plan(wf_spec_key(self.tenant, message.wf_spec_id))
+
+
+def has_large_value(stored: bytes) -> bool:
+    """Whether a stored object is larger than any object without large values can be."""
+    return len(stored) > limits.OBJECT_BYTES_MAX + limits.RESERVE_BYTES
 
 
 _WITH_VALUES = frozenset(
@@ -702,9 +740,9 @@ _WITH_VALUES = frozenset(
 """The objects that a single large value can fill."""
 
 
-def _too_large(state: Readable, table: Table[Any], size: int) -> Rejection:
+def _too_large(state: Readable, table: Table[Any], size: int, bytes_max: int) -> Rejection:
     kind = table.message.DESCRIPTOR.name
-    message = f"the {kind} would have {size} bytes; what is stored has {limits.OBJECT_BYTES_MAX} at most"
+    message = f"the {kind} would have {size} bytes; what is stored has {bytes_max} at most"
     if kind in _WITH_VALUES and version.STORED_ADVICE.is_active(state):
         message += f". {limits.USE_STORED}"
     return size_refusal(state, message)

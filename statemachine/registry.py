@@ -59,6 +59,8 @@ class Traits(NamedTuple):
     """The permission for any one name admits the call. The handler checks the names that it reads or changes."""
     admits_webhook: bool = False
     """A webhook may call it without the permission. The handler checks that the request is about that webhook."""
+    may_pause: bool = False
+    """A node may suspend the query at its yield points. After the first one, it reads only definitions."""
     answers_with: Table[Any] | None = None
     """The command's answer is a whole object of this table, which can grow. See `execution/short_results.py`."""
 

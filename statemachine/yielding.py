@@ -5,7 +5,7 @@ Code that can take long calls `yield_point` every few milliseconds. The call doe
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator
-from itertools import batched, chain
+from itertools import batched, chain, cycle
 from typing import Final, cast
 
 from greenlet import getcurrent, greenlet
@@ -108,3 +108,15 @@ def _batches[T](items: Iterable[T]) -> Iterator[tuple[T, ...]]:
     for batch in batched(items, PACE, strict=False):
         yield batch
         yield_point()
+
+
+def with_yield_points[A, T](hook: Callable[[A], T]) -> Callable[[A], T]:
+    """Wraps a short function that a parser calls for every number or object, so that a long parse can be suspended."""
+    turns = cycle(range(PACE))
+
+    def call(argument: A) -> T:
+        if not next(turns):
+            yield_point()
+        return hook(argument)
+
+    return call

@@ -281,6 +281,7 @@ class Engine:
                 task_def_revision=more.get("revision", 0),
                 queue=more.get("queue", ""),
                 is_leased=more.get("is_leased", False),
+                reads_large_calls=more.get("reads_large_calls", False),
                 stream=more.get("stream", 1),
                 number=self.tickets,
             )

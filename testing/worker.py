@@ -123,7 +123,7 @@ class InProcessWorker:
         with engine.lock:
             self.withdraw()
             new = {x for x in self.tasks.keys() - self._polled if not signatures.has_incompatible_jobs(engine, x)}
-            engine.offer(*sorted(new), revision=TASK_DEF_REVISIONS_MAX)
+            engine.offer(*sorted(new), revision=TASK_DEF_REVISIONS_MAX, reads_large_calls=True)
             self._polled |= new
             is_settled = self._settle()
             for attempt in self._running.copy():
@@ -151,7 +151,7 @@ class InProcessWorker:
         is_slow = attempt is not None and not self._watch(attempt)
         with self._engine.lock:
             if not queue and scheduled.task_def_id.name in self._polled:
-                self._engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+                self._engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX, reads_large_calls=True)
         return attempt if is_slow else None
 
     def _next_woken(self) -> Attempt | None:
@@ -208,7 +208,7 @@ class InProcessWorker:
             lacks_ticket = name in self.tasks and (queue or name not in self._polled)
             if lacks_ticket and not queue_pauses.covers(paused, name, queue):
                 if revision := signatures.revision_for(engine, self.tasks[name], task_run):
-                    engine.offer(name, revision=revision, queue=queue)
+                    engine.offer(name, revision=revision, queue=queue, reads_large_calls=True)
                     return
 
     def _settle(self) -> bool:
@@ -254,7 +254,9 @@ class InProcessWorker:
     def _on_wait(self, attempt: Attempt) -> None:
         if attempt.blocks_test and attempt.driver is None:
             self._has_waited = True
-            self._engine.offer(attempt.scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+            self._engine.offer(
+                attempt.scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX, reads_large_calls=True
+            )
             attempt.driver = in_thread(lambda: self._drive(attempt))
 
     def _drive(self, attempt: Attempt) -> None:

@@ -81,6 +81,7 @@ def ticket_template(tenant: str, request: PollTaskRequest, stream: int) -> Ticke
         request.queue,
         request.is_leased,
     )
+    ticket.reads_large_calls = request.reads_large_calls
     if request.HasField("task_worker_version"):
         ticket.worker_version = request.task_worker_version
     if request.HasField("shared"):
@@ -95,6 +96,7 @@ def request_of(ticket: Ticket) -> PollTaskRequest:
         task_def_revision=ticket.task_def_revision,
         queue=ticket.queue,
         is_leased=ticket.is_leased,
+        reads_large_calls=ticket.reads_large_calls,
     )
     request.task_def_id.name = ticket.task_def
     if ticket.HasField("worker_version"):

@@ -1,7 +1,7 @@
 """The interface of a replica for the API server: commands and queries as coroutines, and permission checks."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Hashable
+from collections.abc import AsyncGenerator, Callable, Hashable
 from functools import partial
 from time import monotonic
 from typing import NamedTuple
@@ -10,6 +10,7 @@ from konik.cluster.callers.analyses import Analyses, AnalysisNeeded
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER, QUEUE_FULL, Done
 from konik.cluster.callers.query_scheduler import QueryScheduler
+from konik.cluster.callers.state_reader import QUERY_SECONDS
 from konik.cluster.futures import resolve
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
 from konik.cluster.replica.services import Services
@@ -17,6 +18,7 @@ from konik.statemachine.entry import ClientId, Result, refused, rejected
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
 from konik.statemachine.security import identity
+from konik.statemachine.yielding import Fiber
 
 QUEUE_TIMEOUT = "the query timed out in this node's queue, behind too many others of the tenant; try again"
 DRAINING = refused(Code.UNAVAILABLE, "this node is stopping; call another one", cause=RefusalCause.STOPPING)
@@ -174,10 +176,30 @@ class Frontend:
         analyses = Analyses(self._analysed)
         while (late := await self._ready(deadline_s, is_current=is_current)) is None:
             try:
+                if traits_of(call.method).may_pause:
+                    return await self._in_slices(partial(query, analyse=analyses), deadline_s)
                 return query(last_first=call.last_first, share=call.share, analyse=analyses)
             except AnalysisNeeded as needed:
                 await analyses.run(needed)
         return late
+
+    async def _in_slices(self, query: Callable[[], Result], deadline_s: float | None) -> Result:
+        """Lets the event loop run in the middle of a query that converts a large value."""
+        fiber = Fiber()
+        until = monotonic() + QUERY_SECONDS
+
+        def is_due() -> bool:
+            return monotonic() > until
+
+        try:
+            while (result := fiber.run(query, is_due)) is None:
+                await asyncio.sleep(0)
+                if (late := await self._ready(deadline_s, is_current=True)) is not None:
+                    return late
+                until = monotonic() + QUERY_SECONDS
+            return result
+        finally:
+            fiber.abandon()
 
     async def _ready(self, deadline_s: float | None, *, is_current: bool) -> Result | None:
         """Waits until the state is current and sound. Returns a refusal on timeout."""

@@ -30,6 +30,7 @@ from konik.sdk.language.attempts import LOG_CHARACTERS_MAX
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import TaskContext, task_context
 from konik.sdk.logs import logger
+from konik.sdk.transport.sizes import LARGE_VALUE_BYTES_MAX
 from konik.sdk.worker.carriers import cancellation_of, link_of
 
 log = logger(__name__)
@@ -38,7 +39,7 @@ UNKNOWN_S_MAX = 24 * 3600
 """How long workers pass on a call whose function they lack. After that, no deploy is likely to bring it."""
 
 _DELAY_S_MIN, _DELAY_S_MAX = 1.0, 600.0
-_STORED_BYTES_MAX = reports.RESULT_BYTES_MAX - 4_000  # The rest is for the TaskRun's ids, times and attempts.
+_STORED_BYTES_MAX = LARGE_VALUE_BYTES_MAX - 4_000  # The rest is for the encoding of the values.
 
 
 @cache
@@ -85,7 +86,7 @@ def execute(function: str, call: str) -> str:
 
 
 def require_size(parts: str, stored: str) -> None:
-    """A TaskRun holds the arguments and the result. If they do not fit, the task must fail before it is signalled."""
+    """The cluster refuses larger values, and the task must fail before it is signalled."""
     if (size := len(stored.encode())) > _STORED_BYTES_MAX:
         raise ValueConversionError(
             f"the task's {parts} have {size:,} bytes; the limit is {_STORED_BYTES_MAX:,}. "

@@ -299,6 +299,9 @@ async def _failure(
             report = reports.raised(error, is_sealed=is_hidden)
             if cancellation.is_ended:
                 return report
+        elif isinstance(error, reports.ResultTooLarge):  # Its message has no part of the value.
+            report = reports.failure(stage, message)
+            report.error.is_too_large = True
         else:
             report = _unconvertible(task, stage, message) if is_hidden else reports.failure(stage, message)
         if is_hidden:

@@ -15,7 +15,7 @@ from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.error_attributes import ALL_LOST, attributes_of, sealed_names
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.sealed_errors import HIDDEN_TEXT, attributes_with, public_text
-from konik.sdk.transport.sizes import USE_STORED
+from konik.sdk.transport.sizes import LARGE_VALUE_BYTES_MAX, USE_STORED
 from konik.sdk.values import losses
 from konik.sdk.values.codec.secrecy import annotations_of, declares_sealed, may_hide_sealed, writable
 from konik.sdk.values.conversion import to_value
@@ -24,8 +24,8 @@ from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.schema import holds_envelope, is_masked
 from konik.sdk.values.typedefs import masks_whole_value
 
-RESULT_BYTES_MAX = 1_047_000
-"""The cluster's size limit for a whole TaskRun, including its input."""
+CONTENT_BYTES_MAX = 1_047_000
+"""The cluster's size limit for the content of a business error, with the rest of its report."""
 
 CLASSES_MAX = 32
 CAUSES_MAX, CAUSE_BYTES_MAX = 8, 4_000
@@ -47,9 +47,16 @@ FUNCTION = Stage(TaskStatus.TASK_FAILED, LHErrorType.TASK_FAILURE)
 RESULT = Stage(TaskStatus.TASK_OUTPUT_SERDE_ERROR, LHErrorType.VAR_MUTATION_ERROR)
 
 
+class ResultTooLarge(ValueConversionError):
+    """The cluster would refuse the task's result for its size."""
+
+
 def success(result: object, declared: Any) -> ReportTaskRun:
     """Raises ValueConversionError."""
-    return ReportTaskRun(status=TaskStatus.TASK_SUCCESS, output=_require_size(to_value(result, declared)))
+    output = to_value(result, declared)
+    if (size := output.ByteSize()) > LARGE_VALUE_BYTES_MAX:
+        raise ResultTooLarge(f"the result has {size:,} bytes, and the limit is {LARGE_VALUE_BYTES_MAX:,}. {USE_STORED}")
+    return ReportTaskRun(status=TaskStatus.TASK_SUCCESS, output=output)
 
 
 def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
@@ -177,8 +184,8 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
 
 def _require_size(value: Any) -> Any:
     size = value.ByteSize()
-    if size > RESULT_BYTES_MAX:
-        raise ValueConversionError(f"the result has {size} bytes, {RESULT_BYTES_MAX} at most. {USE_STORED}")
+    if size > CONTENT_BYTES_MAX:
+        raise ValueConversionError(f"the result has {size} bytes, {CONTENT_BYTES_MAX} at most. {USE_STORED}")
     return value
 
 

@@ -35,7 +35,7 @@ from konik.sdk.language.tasks import Task, TaskStart
 from konik.sdk.outbox.rows import LIMIT_PREFIX, NAME_CHARACTERS_MAX, Kind
 from konik.sdk.resources.schedules import Repeated
 from konik.sdk.resources.starts import WithOptions
-from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
+from konik.sdk.transport.sizes import LARGE_REQUEST_BYTES_MAX, LARGE_VALUE_BYTES_MAX, too_large
 from konik.sdk.values import rules, transfers
 from konik.sdk.values.conversion import require_readable, to_value
 from konik.sdk.workflow_function import WorkflowFunction
@@ -48,6 +48,7 @@ HEADERS_BYTES_MAX: Final = 8_192
 HEADER_NAME_BYTES_MAX: Final = 1_024
 JSON_DEPTH_MAX: Final = 100
 JSON_ELEMENTS_MAX: Final = 600_000
+START_JSON_ELEMENTS_MAX: Final = 2_500_000
 """These are the cluster's limits. A test compares them."""
 
 _RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
@@ -132,7 +133,9 @@ class Start(Command[RunWfRequest]):
         if request.HasField("event_def_id") and not request.event_guid:
             request.event_guid = uuid4().hex
         arguments = {f"the argument {name}": value for name, value in request.variables.items()}
-        _check_limits(arguments | {"the event's content": request.event_content})
+        content = {"the event's content": request.event_content}
+        _check_limits(content)
+        _check_limits(arguments | content, bytes_max=LARGE_VALUE_BYTES_MAX, elements_max=START_JSON_ELEMENTS_MAX)
         for limit in self._limits:
             request.variables[LIMIT_PREFIX + limit.name].bytes = limit.definition().settings.SerializeToString()
         return request
@@ -146,7 +149,7 @@ class Start(Command[RunWfRequest]):
             _check_headers(request.wf_spec_name, request.headers)
             if (context := stack.enter_context(tracing.start_span(request.wf_spec_name))) is not None:
                 request.trace_parent = f"{tracing.VERSION}{context}"
-            if (size := request.ByteSize()) > RECEIVED_BYTES_MAX:
+            if (size := request.ByteSize()) > LARGE_REQUEST_BYTES_MAX:
                 raise ValueConversionError(too_large(request.DESCRIPTOR.name, size))
             yield _columns("start", request.wf_spec_name, request.id, request)
 
@@ -220,15 +223,21 @@ def _check_event(event: Event[Any], content: object, texts: Mapping[str, str]) -
     _check(f"the content of the event {event.name}", content, event.content)
 
 
-def _check_limits(values: Mapping[str, VariableValue], overhead: int = 0) -> None:
+def _check_limits(
+    values: Mapping[str, VariableValue],
+    overhead: int = 0,
+    *,
+    bytes_max: int = VALUE_BYTES_MAX,
+    elements_max: int = JSON_ELEMENTS_MAX,
+) -> None:
     """`overhead` is the number of bytes that are stored with a value."""
     elements, advice = 0, "Declare it as Annotated[…, Stored()]"
     for what, value in values.items():
-        if (size := value.ByteSize() + overhead) > VALUE_BYTES_MAX:
-            raise ValueConversionError(f"{what} has {size:,} bytes, and the limit is {VALUE_BYTES_MAX:,}. {advice}")
+        if (size := value.ByteSize() + overhead) > bytes_max:
+            raise ValueConversionError(f"{what} has {size:,} bytes, and the limit is {bytes_max:,}. {advice}")
         if text := value.json_obj or value.json_arr:
-            if (elements := elements + sum(map(text.count, ",[{"))) > JSON_ELEMENTS_MAX:
-                raise ValueConversionError(f"{what} exceeds a call's {JSON_ELEMENTS_MAX:,} JSON elements. {advice}")
+            if (elements := elements + sum(map(text.count, ",[{"))) > elements_max:
+                raise ValueConversionError(f"{what} exceeds a call's {elements_max:,} JSON elements. {advice}")
             _check_json(what, text)
 
 

@@ -18,6 +18,11 @@ def read(value: VariableValue, declared: Any, subject: str, advice: str, is_mask
     """
     if (value == MASK and (is_masked or schema.is_masked(declared))) or _has_masked_field(value):
         raise ValueConversionError(f"{subject} is masked, so clients cannot read it. {advice}")
+    if value.omitted_bytes:
+        raise ValueConversionError(
+            f"{subject} has {value.omitted_bytes:,} bytes, which is too large for a change. Read it whole with "
+            "`client.run(workflow, id).result()`, or with the API's GetTaskRun or GetVariable"
+        )
     if declared in (object, Any) and any(envelopes_in(value)):
         return untyped_content(value)
     return from_value(value, declared)

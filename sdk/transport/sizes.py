@@ -6,19 +6,22 @@ limit, which is the one that the caller must meet. A test compares this table wi
 
 from typing import Final
 
-RECEIVED_BYTES_MAX: Final = 8 << 20
+RECEIVED_BYTES_MAX: Final = 12 << 20
+
+LARGE_VALUE_BYTES_MAX: Final = 8_400_000
+"""An input or a result of a `@workflow` or a job."""
+LARGE_REQUEST_BYTES_MAX: Final = 10 << 20
 
 _DEFAULT_BYTES_MAX: Final = 2 << 20
-_BYTES_MAX: Final = {
-    "RunWfRequest": 8 << 20,
-    "RunWfsRequest": 8 << 20,
-    "ScheduleWfRequest": 4 << 20,
+_WITH_LARGE_VALUES: Final = """
+    RunWfRequest RunWfsRequest ScheduleWfRequest EditScheduleRequest RepairWfRunRequest CompleteTaskRequest
+    ConvertInputsRequest ConvertCallRequest ConvertReportRequest
+""".split()
+_BYTES_MAX: Final = dict.fromkeys(_WITH_LARGE_VALUES, LARGE_REQUEST_BYTES_MAX) | {
     "PutCheckpointRequest": 4 << 20,
     "PutExternalEventRequest": 4 << 20,
     "PutCorrelatedEventRequest": 4 << 20,
     "PutRequestRequest": 4 << 20,
-    "RepairWfRunRequest": 4 << 20,
-    "CompleteTaskRequest": 1_047_000,
 }
 _WITH_VALUES: Final = {*_BYTES_MAX, "ReportTaskRun", "CompleteUserTaskRunRequest"}
 

@@ -29,7 +29,7 @@ from konik.server.responses import RpcContext, handler
 from konik.server.runtime import CONNECTIONS_MAX
 from konik.statemachine.registry import MethodKind
 
-RECEIVE_BYTES_MAX = 8 << 20
+RECEIVE_BYTES_MAX = 12 << 20
 
 METADATA_BYTES_MAX = 64 << 10
 """The limit for the headers of a call. A token that lists 200 groups has about 11 KiB."""

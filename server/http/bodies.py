@@ -18,6 +18,8 @@ from konik.server.http.connections import BYTES_PER_SECOND_MIN
 
 BODY_BYTES_MAX: Final = 2 << 20
 """Parsing JSON of this size takes tens of milliseconds, during which the node does nothing else."""
+LARGE_BODY_BYTES_MAX: Final = 12 << 20
+"""For a request that can have a large value, which may be in Base64."""
 
 LAG_SECONDS_MAX = 10.0
 """How far a body may fall behind BYTES_PER_SECOND_MIN. It allows for lost packets."""
@@ -67,13 +69,13 @@ async def read(request: Request, bytes_max: int = BODY_BYTES_MAX) -> bytes:
     return await _joined(limited(request, bytes_max))
 
 
-async def decompressed(message: bytes) -> bytes:
-    """Decodes a message that is compressed inside its body. It has the same limit as a body."""
+async def decompressed(message: bytes, bytes_max: int = BODY_BYTES_MAX) -> bytes:
+    """Decodes a message that is compressed inside its body."""
 
     async def whole() -> AsyncIterator[bytes]:
         yield message
 
-    return await _joined(_within(_inflated(whole()), BODY_BYTES_MAX))
+    return await _joined(_within(_inflated(whole()), bytes_max))
 
 
 async def _joined(pieces: AsyncGenerator[bytes]) -> bytes:

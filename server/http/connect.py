@@ -46,6 +46,7 @@ from konik.server.http.json_messages import InvalidJson, from_json, to_json
 from konik.server.http.origins import SAME_ORIGIN, Origins
 from konik.server.responses import DETAILS, STATUS_CODES, RpcContext
 from konik.statemachine.entry import Result
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code
 
 JSON, BINARY = "application/json", "application/proto"
@@ -282,7 +283,8 @@ def _event(data: bytes | memoryview, name: str = "") -> bytes:
 async def _message(request: Request, kind: type[Message]) -> bytes:
     """The request's message, serialised. Raises CallRefused."""
     media_type = content_type(request)
-    body = await bodies.read(request)
+    bytes_max = bodies.LARGE_BODY_BYTES_MAX if admission.takes_large_values(kind) else bodies.BODY_BYTES_MAX
+    body = await bodies.read(request, bytes_max)
     if media_type in STREAMED:
         may_be_compressed = bodies.is_gzip(request, "connect-content-encoding")
         flags, size = ENVELOPE.unpack_from(body) if len(body) >= ENVELOPE.size else (0, -1)
@@ -290,7 +292,7 @@ async def _message(request: Request, kind: type[Message]) -> bytes:
             raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not exactly one Connect envelope")
         body = body[ENVELOPE.size :]
         if flags == COMPRESSED:
-            body = await bodies.decompressed(body)
+            body = await bodies.decompressed(body, bytes_max)
     if media_type not in (JSON, JSON_STREAM):
         return body
     # A generated client may be newer than this node. In a handwritten request, an unknown field is more likely a typo.

@@ -40,7 +40,8 @@ def differing_inputs(run: Run, given: Mapping[str, VariableValue]) -> Iterator[s
             first = context.load(KEPT_VALUES, run.prefix + first_input_part(name)) or variable
             value = given.get(name, plan.variables[name].var_def.default_value)
             try:
-                if _digest(variables.check_input(plan, name, value, context)) != _digest(first.value):
+                checked = variables.check_input(plan, name, value, context, run.plan.capacity.value_bytes)
+                if _digest(checked) != _digest(first.value):
                     yield name
             except Rejection:
                 yield name

@@ -49,7 +49,7 @@ from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.timing import timers
-from konik.statemachine.values.errors import InvalidValue, MalformedJson
+from konik.statemachine.values.errors import InvalidValue, MalformedJson, ValueTooLarge
 from konik.statemachine.values.ingest import ingest, ingest_output
 from konik.statemachine.values.work import WorkExceeded
 
@@ -235,15 +235,21 @@ def _status(task: Task, request: ReportTaskRun) -> TaskStatus:
 def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatus:
     """Stores the result, and returns the attempt's status. An unusable output overrides the reported status."""
     task.task_run.ClearField("late_failure")
-    if request.ByteSize() <= limits.OBJECT_BYTES_MAX:
+    is_large = task.has_large_values
+    bytes_max = limits.LARGE_VALUE_BYTES_MAX if is_large else limits.VALUE_BYTES_MAX
+    if request.ByteSize() <= limits.OBJECT_BYTES_MAX + is_large * limits.LARGE_VALUE_BYTES_MAX:
         try:
-            status = _copy_result(task, request, status)
-            if history.trim(task.task_run):
+            status = _copy_result(task, request, status, bytes_max)
+            if not (is_large and task.attempt.output.ByteSize() > bytes_max) and history.trim(task.task_run, is_large):
                 return status
-        except WorkExceeded:
+        except WorkExceeded, ValueTooLarge:
             pass  # A worker would resend a refused report.
     for field in ("log_output", "output", "error", "exception"):
         task.attempt.ClearField(field)
+    if is_large:
+        task.attempt.error.is_too_large = True
+        sizes = f"a result may have {bytes_max:,} bytes, and an error with the log {limits.VALUE_BYTES_MAX:,}"
+        return _unusable(task.attempt, LHErrorType.TASK_ERROR, f"the report is too large: {sizes}. {limits.USE_STORED}")
     message = "RESOURCE_EXHAUSTED: the report is too large to be stored"
     if version.EXPLAINED_REPORTS.is_active(task.context.txn):
         message += f": a task's inputs and its result may have {limits.OBJECT_BYTES_MAX} bytes together"
@@ -252,7 +258,8 @@ def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatu
     return _unusable(task.attempt, LHErrorType.TASK_ERROR, message)
 
 
-def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatus:
+def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus, bytes_max: int) -> TaskStatus:
+    """Raises ValueTooLarge if a large result exceeds `bytes_max` in its stored form."""
     context, attempt = task.context, task.attempt
     declared = None
     if (signatures := revisions.signatures(context, task.task_def)) is None:
@@ -274,8 +281,10 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
     elif status == TASK_SUCCESS or result == "output":
         try:
             expected = declared if status == TASK_SUCCESS else None
-            attempt.output.CopyFrom(ingest_output(request.output, expected, context))
+            attempt.output.CopyFrom(ingest_output(request.output, expected, context, bytes_max))
         except MalformedJson as error:
+            if isinstance(error.__cause__, ValueTooLarge) and task.has_large_values:
+                raise error.__cause__ from None
             return _unusable(attempt, VAR_SUB_ERROR, str(error))
         except InvalidValue as error:
             return _unusable(attempt, VAR_SUB_ERROR, f"Task output incompatible with declared return type: {error}")

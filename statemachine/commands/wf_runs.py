@@ -187,7 +187,7 @@ def _start(
     """Starts the run in place of the existing one. Returns how many events it has inherited from that."""
     id, inherited, received = wf_run.id, [], b""
     _check_parent(context, plan.spec, id)
-    inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
+    inputs = variables.check_inputs(plan.entrypoint, request.variables, context, plan.capacity.value_bytes)
     engine_of(plan).check_inputs(context, plan, inputs)
     if existing is not None:
         replaced = wf_runs.require(context, id, or_erased=True)

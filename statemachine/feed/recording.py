@@ -6,6 +6,8 @@ end of the entry, so no limit or error of the feed can affect a workflow.
 
 Objects are stored unmasked and are masked when they are read, as everywhere. Only a mask that depends on a second
 object is applied here, because that object may be deleted before the change is read.
+
+Large values are left out. A few would fill a subscription, and Kafka and most webhooks would refuse them.
 """
 
 from collections import defaultdict
@@ -17,10 +19,11 @@ from konik.api.pb import changes_pb2 as pb
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR
-from konik.statemachine import version
-from konik.statemachine.context import Context, Written
+from konik.statemachine import limits, version
+from konik.statemachine.context import Context, Written, has_large_value
 from konik.statemachine.feed import queues
 from konik.statemachine.feed.queues import Recorded
 from konik.statemachine.feed.selection import TenantFilters, Workflows
@@ -137,8 +140,24 @@ def _in_order(context: Context, spans: Iterable[tuple[Written, Written]], workfl
                 continue
             place = started if last.status_after == RUNNING else ended
         if (stored := _PREPARE[table](context, table, raw) if table in _PREPARE else raw) is not None:
+            if has_large_value(stored) and table in (tables.TASK_RUNS, tables.VARIABLES):
+                stored = _without_large_values(table, stored)
             place.append(Recorded(_KINDS[table], stored, last.workflow or workflows.of(table, raw), last.status_after))
     return started + between + ended
+
+
+def _without_large_values(table: Table[Any], raw: bytes) -> bytes:
+    """Replaces the largest values of a TaskRun or a Variable with their sizes, until it is an ordinary object."""
+    message, size = table.parse(raw), len(raw)
+    if table is tables.TASK_RUNS:
+        values = [argument.value for argument in message.input_variables] + [message.attempts[-1].output]
+    else:
+        values = [message.value]
+    for value in sorted(values, key=VariableValue.ByteSize, reverse=True):
+        if size > limits.OBJECT_BYTES_MAX:
+            size -= (omitted := value.ByteSize())
+            value.CopyFrom(VariableValue(omitted_bytes=omitted))
+    return canonical(message)
 
 
 def _status_before(write: Written) -> Any:

@@ -58,6 +58,9 @@ OBJECT_BYTES_MAX = 1_047_000
 DELETED_PER_TRANSACTION_MAX = 500
 """Objects of a WfRun that one transaction deletes."""
 
+DELETED_LARGE_BYTES_MAX = 32_000_000
+"""The objects with large values after which such a transaction ends early."""
+
 WORK_PER_ERASED_KEY = 8_000
 """Apart from its size. One batch of an erasure therefore visits at most 250 keys."""
 

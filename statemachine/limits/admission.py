@@ -48,7 +48,8 @@ TEXT_BYTES_MAX: Final = Limit(65_536, "bytes")
 STORED_BYTES_MAX: Final = Limit(OBJECT_BYTES_MAX, "bytes", Code.RESOURCE_EXHAUSTED)
 JSON_BYTES_MAX: Final = Limit(4 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
 """JSON is stored without its whitespace and most of its escapes, so it may arrive longer."""
-START_BYTES_MAX: Final = Limit(8 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
+LARGE_BYTES_MAX: Final = Limit(10 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
+"""A request that can have large values, and each of them. The handler knows whether their workflow takes them."""
 
 FILTER_ITEMS_MAX: Final = Limit(100, "items")
 LIST_ITEMS_MAX: Final = Limit(1_000, "items")
@@ -202,7 +203,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowMigrationPlanRequest.wf_spec_name TaskDefMetricsQueryRequest.task_def_name
         ListSchemasRequest.prefix FindRunsRequest.wf_spec_name
     """,
-    START_BYTES_MAX: "RunWfsRequest.Start.request",
+    LARGE_BYTES_MAX: "RunWfsRequest.Start.request",
     JSON_BYTES_MAX: """
         VariableValue.json_obj VariableValue.json_arr
         ConvertInputsRequest.json ConvertEventRequest.json ConvertAnswerRequest.json ConvertReportRequest.json
@@ -276,19 +277,33 @@ class Totals(NamedTuple):
 
 
 _WITH_VALUES: Final = Totals(bytes_max=4 << 20, parts_max=VALUE_ITEMS_MAX.most + 1_000)
+_WITH_LARGE_VALUES: Final = _WITH_VALUES._replace(bytes_max=LARGE_BYTES_MAX.most, json_elements_max=2_500_000)
+"""Normalising that many elements takes three quarters of a transaction's work."""
+
+_LARGE_FIELDS: Final = frozenset(
+    """
+    VariableValue.str VariableValue.bytes VariableValue.json_obj VariableValue.json_arr VariableValue.tags
+    ConvertInputsRequest.json ConvertReportRequest.json
+    """.split()
+)
+"""The fields whose limit is LARGE_BYTES_MAX in a request with those totals."""
 
 TOTALS: Final[Mapping[str, Totals]] = {
-    "RunWfRequest": _WITH_VALUES._replace(bytes_max=START_BYTES_MAX.most),  # Each input is stored on its own.
-    "RunWfsRequest": Totals(bytes_max=START_BYTES_MAX.most),
-    "ReportTaskRun": _WITH_VALUES._replace(bytes_max=OBJECT_BYTES_MAX),
-    "WorkRequest": Totals(bytes_max=8 << 20),
-    "ScheduleWfRequest": _WITH_VALUES,
-    "CompleteTaskRequest": _WITH_VALUES._replace(bytes_max=OBJECT_BYTES_MAX),
+    "RunWfRequest": _WITH_LARGE_VALUES,
+    "RunWfsRequest": Totals(bytes_max=LARGE_BYTES_MAX.most),
+    "ReportTaskRun": _WITH_LARGE_VALUES,
+    "WorkRequest": Totals(bytes_max=12 << 20),
+    "ScheduleWfRequest": _WITH_LARGE_VALUES,
+    "EditScheduleRequest": _WITH_LARGE_VALUES,
+    "CompleteTaskRequest": _WITH_LARGE_VALUES,
+    "ConvertInputsRequest": _WITH_LARGE_VALUES,
+    "ConvertCallRequest": _WITH_LARGE_VALUES,
+    "ConvertReportRequest": _WITH_LARGE_VALUES,
     "PutCheckpointRequest": _WITH_VALUES,
     "PutExternalEventRequest": _WITH_VALUES,
     "PutCorrelatedEventRequest": _WITH_VALUES,
     "PutRequestRequest": _WITH_VALUES,
-    "RepairWfRunRequest": _WITH_VALUES,
+    "RepairWfRunRequest": _WITH_LARGE_VALUES,
 }
 """The requests whose totals are not the default ones."""
 
@@ -312,6 +327,10 @@ def read[M: Message](kind: type[M], raw: bytes) -> M:
     request = _parse(kind, raw)
     request.DiscardUnknownFields()
     return request
+
+
+def takes_large_values(kind: type[Message]) -> bool:
+    return TOTALS.get(kind.DESCRIPTOR.name) is _WITH_LARGE_VALUES
 
 
 def canonical(kind: type[Message], raw: bytes) -> bytes:
@@ -341,6 +360,7 @@ def _without_result(raw: bytes, reason: str) -> bytes:
         report.ClearField(field)
     if report.status not in (TASK_RUNNING, TASK_PENDING):
         report.status, report.error.type = TASK_OUTPUT_SERDE_ERROR, TASK_ERROR
+        report.error.is_too_large = True
         message = f"RESOURCE_EXHAUSTED: the report is too large to be stored: {reason}"
         report.error.message = report.log_output.str = message
     return bytes(report.SerializeToString())
@@ -357,6 +377,7 @@ class _Rule(NamedTuple):
     inner: Descriptor | None
     """The type of its messages."""
     is_map: bool
+    is_json: bool = False
 
 
 class _Rules(NamedTuple):
@@ -383,7 +404,7 @@ def _check(raw: bytes, rules: _Rules) -> None:
         for field, value in (each for messages in above for message in messages for each in message.ListFields()):
             if (rule := rules.fields.get(field)) is None:
                 continue
-            name, items, text, inner, is_map = rule
+            name, items, text, inner, is_map, is_json = rule
             if items is None:
                 value = (value,)
             elif len(value) > items.most:
@@ -392,7 +413,7 @@ def _check(raw: bytes, rules: _Rules) -> None:
                 raise _too_large(rules, parts, totals.parts_max, "or more messages and list items")
             if text is not None and size > text.most:
                 _check_texts(rule, text, map(attrgetter(_MAP_KEY), value) if is_map else value)
-            if text is JSON_BYTES_MAX:
+            if is_json:
                 json_elements += work.json_elements(value[0])
             if inner is not None and size > rules.safe_bytes_in[inner]:
                 level.append(map(attrgetter("value"), value) if is_map else value)
@@ -439,6 +460,10 @@ def _rules(kind: type[Message]) -> _Rules:
     request: Any = plain.DESCRIPTOR
     totals = TOTALS.get(request.name, Totals())
     fields = dict(_rules_within(request))
+    if takes_large_values(kind):
+        fields |= {
+            field: rule._replace(text=LARGE_BYTES_MAX) for field, rule in fields.items() if rule.name in _LARGE_FIELDS
+        }
     safe_bytes_in = {
         message: min((*totals, *(limit.most for _, rule in _rules_within(message) for limit in rule[1:3] if limit)))
         for message in {request, *(rule.inner for rule in fields.values() if rule.inner)}
@@ -468,4 +493,4 @@ def _rule(field: FieldDescriptor) -> _Rule:
         inner = None  # One report must not end its stream.
     if field.is_repeated:
         return _Rule(name, FIELDS.get(name), FIELDS.get(f"{name}[]"), inner, is_map)
-    return _Rule(name, None, FIELDS.get(name), inner, False)
+    return _Rule(name, None, FIELDS.get(name), inner, False, FIELDS.get(name) is JSON_BYTES_MAX)

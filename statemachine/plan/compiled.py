@@ -22,6 +22,7 @@ from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.task_options import POLICY
+from konik.statemachine.programs.meter import SMALL, Capacity, capacity_of
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version.released.untyped.programs import UntypedPrograms
 
@@ -201,7 +202,20 @@ class Plan:
         self.restarts = any(node.node.exit.HasField("restart") for node in self.entrypoint.nodes.values())
         self.drops_history = bool(self.steps_kept) or self.restarts
         self.semantics = PYTHON if spec.module else LITTLEHORSE
+        self._active = active
         self.programs = Programs(spec) if version.TYPED_ANALYSES.is_in(active) else UntypedPrograms(spec)
+
+    @cached_property
+    def capacity(self) -> Capacity:
+        """The limits of its values. A job has no language version, so the active version decides."""
+        if not self.spec.module:
+            return SMALL
+        return capacity_of(self._active if self.is_task else self.programs.module.definitions.language)
+
+    @property
+    def has_large_values(self) -> bool:
+        """Whether an input, the arguments of a call or a result may have `limits.LARGE_VALUE_BYTES_MAX`."""
+        return self.capacity is not SMALL
 
     @cached_property
     def guards_keys(self) -> bool:

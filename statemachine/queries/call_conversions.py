@@ -1,6 +1,5 @@
 """The queries behind the routes of workers over plain JSON. See `conversions.py`."""
 
-import json
 from itertools import chain, repeat
 
 from konik.api.pb.enums_pb2 import TASK_EXCEPTION, TASK_RUNNING, TASK_SUCCESS
@@ -28,7 +27,7 @@ from konik.statemachine.queries import schema_lists
 from konik.statemachine.queries.plain_json import files, incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import ANY_TYPE, Conversion
 from konik.statemachine.queries.plain_json.places import Place
-from konik.statemachine.registry import query
+from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid, not_found
 from konik.statemachine.runs import entrances, final_values, ownership
 from konik.statemachine.runs.tasks import history, revisions
@@ -36,7 +35,7 @@ from konik.statemachine.storage import tables
 from konik.statemachine.values.errors import shortened
 
 
-@query("ConvertCall", ConvertCallRequest, (ACL_TASK, READ), "task_run_id")
+@query("ConvertCall", ConvertCallRequest, (ACL_TASK, READ), "task_run_id", traits=Traits(may_pause=True))
 def convert_call(reader: Reader, request: ConvertCallRequest) -> ConvertedCall:
     """It converts only the values in the request, so it shows nothing that a mask hides. Raises NOT_FOUND."""
     call, plan = _require(reader, request.task_run_id)
@@ -45,10 +44,10 @@ def convert_call(reader: Reader, request: ConvertCallRequest) -> ConvertedCall:
         each.var_name: outgoing.plain(incoming.well_formed(reader, each.value), Place.of_value(reader, plan, described))
         for each, described in zip(request.variables, types, strict=False)
     }
-    return ConvertedCall(json=json.dumps(arguments, ensure_ascii=False))
+    return ConvertedCall(json=outgoing.serialised(arguments))
 
 
-@query("ConvertReport", ConvertReportRequest, (ACL_TASK, RUN), "task_run_id")
+@query("ConvertReport", ConvertReportRequest, (ACL_TASK, RUN), "task_run_id", traits=Traits(may_pause=True))
 def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskRun:
     """Raises NOT_FOUND, or INVALID_ARGUMENT with the wrong fields."""
     call, plan = _require(reader, request.task_run_id)
@@ -63,7 +62,8 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
     else:
         declared, (described, note), target = _declared_result(reader, call), _result_type(plan, name), report.output
     with reader.as_context() as context:
-        conversion = Conversion(context, plan)
+        is_large = plan is not None and plan.has_large_values and not request.failure
+        conversion = Conversion(context, plan, limits.LARGE_VALUE_BYTES_MAX if is_large else limits.VALUE_BYTES_MAX)
         target.MergeFrom(conversion.value(incoming.parse(reader, request.json), declared, described, "", note))
     if conversion.wrong:
         raise conversion.refusal(

@@ -5,7 +5,6 @@ before the log: a refused value is never stored, and its rules can change withou
 The exception is `event_content`, with which a command also converts a webhook's delivery.
 """
 
-import json
 from collections.abc import Callable, Iterable, Iterator
 
 from konik.api.pb.enums_pb2 import COMPLETED
@@ -56,7 +55,7 @@ from konik.statemachine.values.value import MASK, is_null
 from konik.statemachine.version.released import files
 
 
-@query("ConvertInputs", ConvertInputsRequest, (ACL_WORKFLOW, RUN), "wf_spec_name")
+@query("ConvertInputs", ConvertInputsRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(may_pause=True))
 def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfRequest:
     """Raises NOT_FOUND, or INVALID_ARGUMENT with the wrong fields."""
     name, given = request.wf_spec_name, incoming.parse_object(reader, request.json)
@@ -66,14 +65,15 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     typed, variables = plan.programs.typed, plan.entrypoint.variables
     inputs = (variables.keys() - {TASK_OPTIONS}).intersection(typed.document.get("inputs", variables))
     start = RunWfRequest(wf_spec_name=name, if_version=started.spec.id)
+    bytes_max = plan.capacity.value_bytes
     for each in inputs & typed.input_screens.passing(given) if plan.semantics.has_codec else ():
-        if (value := incoming.unchecked(given[each], variables[each].var_def.type_def)) is not None:
+        if (value := incoming.unchecked(given[each], variables[each].var_def.type_def, bytes_max)) is not None:
             start.variables[each].CopyFrom(value)
     missing = [x for x, each in variables.items() if each.required and x not in given]
     if not (rest := [each for each in given if each not in start.variables]) and not missing:
         return _with_own_files(reader, start, request.id)
     with reader.as_context() as context:
-        conversion, types = Conversion(context, plan), typed.document.get("variables", {})
+        conversion, types = Conversion(context, plan, bytes_max), typed.document.get("variables", {})
         nones = conversion.omitted_nones({x: types.get(x, UNKNOWN) for x in missing})
         given, rest = given | nones, [*rest, *nones]
         conversion.check_names(rest, inputs, missing, "")
@@ -202,7 +202,7 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     return answer
 
 
-@query("GetOutcome", GetOutcomeRequest, (ACL_WORKFLOW, READ), "wf_run_id")
+@query("GetOutcome", GetOutcomeRequest, (ACL_WORKFLOW, READ), "wf_run_id", traits=Traits(may_pause=True))
 def get_outcome(reader: Reader, request: GetOutcomeRequest) -> Outcome:
     """Raises like AwaitWfRun or AwaitReply."""
     wf_run = outcomes.require_run(reader, request.wf_run_id)
@@ -225,7 +225,7 @@ def finished(reader: Reader, wf_run: WfRun, thread: ThreadRun, output: Key) -> O
     plan, outcome = reader.plan(tables.wf_spec_key(reader.tenant, thread.wf_spec_id)), Outcome(status=thread.status)
 
     def as_json(value: VariableValue, key: Key) -> str:
-        return json.dumps(outgoing.plain(value, outcomes.sent_place(reader, plan, key)), ensure_ascii=False)
+        return outgoing.serialised(outgoing.plain(value, outcomes.sent_place(reader, plan, key)))
 
     if thread.status == COMPLETED:
         outcome.json = "" if thread.output_masked else as_json(thread.output, output)

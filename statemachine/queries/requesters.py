@@ -33,7 +33,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import between, everything, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import requesters, stages
+from konik.statemachine.runs import outputs, requesters, stages
 from konik.statemachine.runs.requesters import PERMISSION
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys, tables
@@ -123,6 +123,7 @@ def _summary(reader: Reader, wf_run: WfRun) -> OwnRun:
     plan = reader.existing_plan(wf_run.wf_spec_id)
     inputs = {} if wf_run.restarts else run_rows.inputs_of(reader, wf_run, plan, set())
     is_finished = wf_run.status in TERMINAL
+    outputs.include(reader, wf_run)
     main = visible(wf_run.thread_runs[0])
     return OwnRun(
         id=wf_run.id,

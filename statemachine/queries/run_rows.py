@@ -19,7 +19,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import limit_of
 from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
-from konik.statemachine.runs import stages
+from konik.statemachine.runs import outputs, stages
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.values.value import MASK, is_null
@@ -116,6 +116,7 @@ def _outcome(reader: Reader, wf_run: WfRun, plan: Plan | None) -> dict[str, Part
         return {"erased": wf_run.erasure.time}
     main = wf_run.thread_runs[0]
     if wf_run.status == COMPLETED:
+        outputs.include(reader, wf_run)
         return {"result": part_of(visible(main).output, outcomes.sent_place(reader, plan, ("result", "")))}
     failure = visible(outcomes.failure_of(reader, wf_run, main))
     error: dict[str, Part] = {"name": failure.failure_name, "message": failure.message}

@@ -40,6 +40,7 @@ from konik.statemachine.queries.shared.variable_filters import VariableFilter, f
 from konik.statemachine.queries.threads import add_threads
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import outputs
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import keys
@@ -57,6 +58,7 @@ def get_wf_run(reader: Reader, request: WfRunId) -> WfRun:
     if wf_run.greatest_threadrun_number:
         add_threads(reader, wf_run)
     switch_previews.show_pending(reader, wf_run)
+    outputs.include(reader, wf_run)
     return visible(wf_run)
 
 

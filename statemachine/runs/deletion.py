@@ -1,6 +1,6 @@
 """Deletes a WfRun and all of its objects in batches, so that a long history does not block the applier."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Any
 
@@ -88,15 +88,14 @@ def _delete_batch(context: Context, wf_run_id: WfRunId, *, with_children: bool =
     wf_run = wf_run_key(context.tenant, wf_run_id)
     prefix = keys.wf_run(context.tenant, wf_run_id)
     context.effects.append(KeyChanged(prefix))
-    rest = context.scan(keys.after(wf_run), keys.after(prefix))
-    batch = list(islice(rest, limits.DELETED_PER_TRANSACTION_MAX))
+    batch, is_full = next_batch(context, context.scan(keys.after(wf_run), keys.after(prefix)))
     for key, raw in batch:
         part = key[len(prefix) : len(prefix) + 1]
         if with_children and part == keys.PART_NODE_RUN:
             if (child := wf_runs.owned_child(context, NODE_RUNS.parse(raw))) is not None:
                 context.send(_on_parent_deleted, child.wf_run.id)
         remove_part(context, part, key, raw)
-    if len(batch) == limits.DELETED_PER_TRANSACTION_MAX:
+    if is_full:
         _mark_as_deleting(context, wf_run)
         return False
     deleted = context.load(WF_RUNS, wf_run)
@@ -111,6 +110,18 @@ def _delete_batch(context: Context, wf_run_id: WfRunId, *, with_children: bool =
         twins.on_deleted(context, deleted.id.id)
     context.remove(WF_RUNS, wf_run)
     return True
+
+
+def next_batch(context: Context, parts: Iterable[tuple[bytes, bytes]]) -> tuple[list[tuple[bytes, bytes]], bool]:
+    """Returns the parts that one transaction deletes, and whether more may follow."""
+    batch = []
+    large_bytes = 0
+    for part in islice(parts, limits.DELETED_PER_TRANSACTION_MAX):
+        batch.append(part)
+        if len(part[1]) > limits.OBJECT_BYTES_MAX and version.LARGE_RUNS.is_active(context.txn):
+            if (large_bytes := large_bytes + len(part[1])) > limits.DELETED_LARGE_BYTES_MAX:
+                return batch, True
+    return batch, len(batch) == limits.DELETED_PER_TRANSACTION_MAX
 
 
 def _mark_as_deleting(context: Context, key: bytes) -> None:

@@ -15,7 +15,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.operations.exception_attributes import ALL_LOST
-from konik.statemachine.rejection import Rejection
+from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.values.errors import EvaluationError
 
@@ -78,10 +78,17 @@ def of(error: NodeFailure | EvaluationError | Rejection, plan: Plan) -> Failure:
         if isinstance(cause, NodeFailed):
             return cause.failure
         cause = cause.__cause__
+    if isinstance(error, Rejection) and error.code is Code.RESOURCE_EXHAUSTED and holds_at_limits(plan):
+        return limit_exceeded(error.message)
     failure = as_failure(error)
     if failure.name in TECHNICAL_FAILURES:
         return technical(failure.name, failure.message)
     return business(plan, failure.name, failure.message, failure.content)
+
+
+def holds_at_limits(plan: Plan) -> bool:
+    """Whether a value that is too large for a step is a LimitExceeded. A job has no code that could be corrected."""
+    return plan.has_large_values and not plan.is_task
 
 
 def technical(name: str, message: str, classes: Iterable[str] = (), text: str | None = None) -> Failure:

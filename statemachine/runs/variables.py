@@ -113,7 +113,7 @@ class Binding:
 
 
 def check_inputs(
-    plan: ThreadPlan, inputs: Mapping[str, VariableValue], struct_defs: StructDefs
+    plan: ThreadPlan, inputs: Mapping[str, VariableValue], struct_defs: StructDefs, bytes_max: int = VALUE_BYTES_MAX
 ) -> dict[str, VariableValue]:
     """Validates a thread's inputs against its declarations, and converts them to the declared types.
 
@@ -121,7 +121,8 @@ def check_inputs(
         Rejection: INVALID_ARGUMENT, naming the variable.
     """
     check_names(plan, inputs)
-    return {name: check_input(plan, name, inputs[name], struct_defs) for name in plan.variables if name in inputs}
+    given = (name for name in plan.variables if name in inputs)
+    return {name: check_input(plan, name, inputs[name], struct_defs, bytes_max) for name in given}
 
 
 def check_names(plan: ThreadPlan, inputs: Collection[str]) -> None:
@@ -150,10 +151,12 @@ def _names(plan: ThreadPlan) -> str:
     return ", ".join(sorted(plan.variables)) or "none"
 
 
-def check_input(plan: ThreadPlan, name: str, value: VariableValue, struct_defs: StructDefs) -> VariableValue:
+def check_input(
+    plan: ThreadPlan, name: str, value: VariableValue, struct_defs: StructDefs, bytes_max: int = VALUE_BYTES_MAX
+) -> VariableValue:
     """Like `check_inputs`, for the value of one declared variable."""
     try:
-        return ingest(value, plan.variables[name].var_def.type_def, f"variable {name}", struct_defs)
+        return ingest(value, plan.variables[name].var_def.type_def, f"variable {name}", struct_defs, bytes_max)
     except InvalidValue as error:
         raise invalid(str(error)) from error
 

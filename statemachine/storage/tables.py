@@ -363,6 +363,10 @@ def workflow_event_key(tenant: str, id: WorkflowEventId) -> bytes:
     return keys.wf_run(tenant, id.wf_run_id) + part
 
 
+RESULT_PART = keys.PART_KEPT_VALUE + keys.PART_WF_RUN
+"""The run's own result, if its WfRun cannot hold it."""
+
+
 @keys.cached(4096)
 def first_input_part(name: str) -> bytes:
     return keys.PART_KEPT_VALUE + variable_part(0, name)

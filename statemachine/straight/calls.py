@@ -246,6 +246,8 @@ def load(context: Context, id: TaskRunId) -> FirstAttempt:
     run, guid = keys.wf_run_text(id.wf_run_id), id.task_guid
     prefix = keys.wf_run_by_text(context.tenant, run)
     raw = context.txn.get(prefix + keys.PART_TASK_RUN + keys.rare_text(guid))
+    if raw is not None and len(raw) > limits.OBJECT_BYTES_MAX:
+        raise Declined("large value")
     if raw is None or not guards.FIRST_ATTEMPT.fits(raw):
         raise Declined("state of the call")
     task_run = TaskRun.FromString(raw)
@@ -254,7 +256,7 @@ def load(context: Context, id: TaskRunId) -> FirstAttempt:
     )
 
 
-def take(context: Context, queued: Pair, process: Process, ticket: Ticket) -> None:
+def take(context: Context, queued: Pair, process: Process, ticket: Ticket) -> bool:
     """Replaces `queue.take`. One command takes many attempts, so only those that it declines take the general path."""
     timer = Timer()
     offered = timer.task_timeout
@@ -264,6 +266,6 @@ def take(context: Context, queued: Pair, process: Process, ticket: Ticket) -> No
         if not call.task_run.is_fresh:
             raise Declined("state of the call")
     except Declined:
-        queue.take(context, queued, process, ticket)
-    else:
-        call.take(queued, timer, process, ticket)
+        return queue.take(context, queued, process, ticket)
+    call.take(queued, timer, process, ticket)
+    return True

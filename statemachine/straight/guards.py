@@ -79,7 +79,8 @@ REPORT: Final = Shape(ReportTaskRun, "task_run_id time status output log_output 
 TICKETS: Final = Shape(
     OfferTickets,
     "node nonce term delivered",
-    tickets="tenant task_def task_def_revision queue shared worker_id worker_version stream number is_leased",
+    tickets="""tenant task_def task_def_revision queue shared worker_id worker_version stream number is_leased
+    reads_large_calls""",
 )
 
 # Definitions.

@@ -1,7 +1,6 @@
 """Ends a job, and deletes a completed run. `runs/wf_runs.py` and `runs/deletion.py` are the specification."""
 
 from collections.abc import Sequence
-from itertools import islice
 
 from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, TASK_SUCCESS, WORKFLOW_METRIC
 from konik.api.pb.internal_pb2 import RunInputs, Timer
@@ -126,8 +125,8 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
         raise Declined("child workflow")
     if wf_run.greatest_threadrun_number and not plan.semantics.has_separate_threads:
         raise Declined("state of the run")  # Such a thread can have migrated without its run.
-    parts = list(islice(txn.scan(key + b"\0", keys.after(prefix)), limits.DELETED_PER_TRANSACTION_MAX))
-    if len(parts) == limits.DELETED_PER_TRANSACTION_MAX:
+    parts, is_full = deletion.next_batch(context, txn.scan(key + b"\0", keys.after(prefix)))
+    if is_full:
         raise Declined("long history")
 
     context.effects.append(KeyChanged(prefix))

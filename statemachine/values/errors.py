@@ -23,6 +23,13 @@ class EvaluationError(Exception):
         """The assignment that gave those values, if it is known. Otherwise any part of the node may have."""
 
 
+class ValueTooLarge(EvaluationError):
+    """A string or a JSON document exceeds its size limit."""
+
+    def __init__(self, bytes_max: int) -> None:
+        super().__init__(f"The result is longer than {bytes_max} bytes")
+
+
 class InvalidValue(Exception):
     """A value or definition in a request is invalid. The message becomes that of INVALID_ARGUMENT."""
 

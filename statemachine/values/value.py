@@ -21,7 +21,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.limits import VALUE_BYTES_MAX, VALUE_DEPTH_MAX, WF_RUN_ID_ANCESTORS_MAX
 from konik.statemachine.storage.encoding import canonical
-from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.errors import EvaluationError, ValueTooLarge
 
 NULL: Final = VariableValue()
 
@@ -130,10 +130,10 @@ def require_depth(value: VariableValue, depth: int = VALUE_DEPTH_MAX) -> None:
             require_depth(part, depth - 1)
 
 
-def bounded(text: str) -> str:
-    """Returns the string. Raises EvaluationError if it is too large to be stored."""
-    if 4 * len(text) > VALUE_BYTES_MAX and len(text.encode("utf-8")) > VALUE_BYTES_MAX:
-        raise EvaluationError(f"The result is longer than {VALUE_BYTES_MAX} bytes")
+def bounded(text: str, bytes_max: int = VALUE_BYTES_MAX) -> str:
+    """Returns the string. Raises ValueTooLarge if it is too large to be stored."""
+    if 4 * len(text) > bytes_max and len(text.encode("utf-8")) > bytes_max:
+        raise ValueTooLarge(bytes_max)
     return text
 
 

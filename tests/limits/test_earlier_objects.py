@@ -76,9 +76,9 @@ def test_a_report_beyond_a_limit_ends_its_task():
     cluster.put_workflow(works("work"))
     cluster.start()
     task = cluster.poll("work")
-    cluster.report(task, output=value("x" * 5_000_000))
+    cluster.report(task, output=value("x" * 11_000_000))
     assert cluster.get("GetWfRun", WfRunId(id="run"), WfRun).status == ERROR
-    assert "the limit is 1,047,000" in cluster.get("GetTaskRun", task.task_run_id, TaskRun).attempts[0].error.message
+    assert "the limit is 10,485,760" in cluster.get("GetTaskRun", task.task_run_id, TaskRun).attempts[0].error.message
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,7 @@ CALL_SECONDS_MAX = 10.0
 AWAITED_SECONDS_MAX = 0.2
 """For the one call that waits for what may never come, as long as its caller likes."""
 
-RECEIVE_BYTES_MAX = 8 << 20
+RECEIVE_BYTES_MAX = 12 << 20
 OBJECT_BYTES_MAX = 1_047_000
 
 BY_NAME = {rpc.name: rpc for rpc in RPCS.values()}

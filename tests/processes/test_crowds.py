@@ -20,7 +20,7 @@ from tests.processes.server_processes import SERVER, Cluster, status_of
 
 pytestmark = pytest.mark.slow
 
-MESSAGE_BYTES_MAX = 8 << 20
+MESSAGE_BYTES_MAX = 12 << 20
 
 DESCRIPTORS = 1_024
 """What many systems give a process."""

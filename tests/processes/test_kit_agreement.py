@@ -137,7 +137,7 @@ def scenario(client):
         "handler fails": lambda: run.request(discount, 90),
         "variables": variables_of_both,
         "send": lambda: client.send(paid, "a", True),
-        "huge event": lambda: client.send(paid, "a" * 9_000_000, True),
+        "huge event": lambda: client.send(paid, "a" * 13_000_000, True),
         "send twice": lambda: client.send(paid, "a", True),
         "events": lambda: [each.content for each in run.events(progress)],
         "result": run.result,

@@ -36,8 +36,8 @@ def test_a_start_that_a_node_refuses_does_not_fail_its_batch(shared_cluster):
     items = [
         (noted.options(id="first"), "a"),
         (noted.options(id="no spaces"), "a"),
-        ("x" * 2_000_000,),
-        ("x" * 9_000_000,),
+        ("x" * 10_000_000,),
+        ("x" * 13_000_000,),
         (noted.options(id="first"), "a"),
         ("last",),
     ]

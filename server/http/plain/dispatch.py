@@ -45,6 +45,8 @@ async def _document(exchange: HttpExchange) -> Response:
     return await document.response(exchange.request, calls.HEADERS)
 
 
+_WITH_LARGE_VALUES: Final = (http_routes.START_WORKFLOW, http_routes.START_JOB, http_routes.REPORT_RESULT)
+
 _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.START_WORKFLOW, runs.start),
     (http_routes.START_JOB, runs.start),
@@ -158,7 +160,8 @@ class PlainRoutes(BaseRoute):
         if IDEMPOTENCY_KEY in route.headers:
             exchange.idempotency_key = _idempotency_key(request)
         if route.method == "POST" and route not in http_routes.UPLOADS:
-            exchange.body = await json_body(request)
+            bytes_max = bodies.LARGE_BODY_BYTES_MAX if route in _WITH_LARGE_VALUES else bodies.BODY_BYTES_MAX
+            exchange.body = await json_body(request, bytes_max)
         return await handler(exchange)
 
 

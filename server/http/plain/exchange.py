@@ -1,5 +1,6 @@
 """One authenticated request, and the calls that it makes to the cluster."""
 
+import asyncio
 import json
 import math
 from collections.abc import Awaitable, Mapping
@@ -29,6 +30,9 @@ from konik.statemachine import dedup, version
 from konik.statemachine.entry import IdempotencyKey, Result, rejected
 from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code, RefusalTag, Rejection
+
+_INLINE_CHARACTERS_MAX: Final = 100_000
+"""The digest of a longer body is computed in a thread, so that the event loop keeps running."""
 
 _NO_KEYS: Final = (
     f"Idempotency-Key needs version {version.IDEMPOTENCY_KEYS.version} of the state machine, so nothing was run. "
@@ -90,6 +94,8 @@ class HttpExchange:
 
         A repetition gets its first result even if a deploy or a deletion keeps its body from being converted again.
         """
+        if self.idempotency_key and len(self.body) > _INLINE_CHARACTERS_MAX:
+            await asyncio.to_thread(lambda: self._key)
         try:
             if conversion is not None:
                 await conversion

@@ -68,5 +68,11 @@ def success(content: Mapping[str, object], status: HTTPStatus = HTTPStatus.OK, *
     return Response(json.dumps(content, ensure_ascii=False), status, {**HEADERS, **headers}, JSON)
 
 
+def success_with(content: Mapping[str, object], key: str, text: str, **headers: str) -> Response:
+    """Like `success`, with a last member that is JSON already, and may be too large to parse on the event loop."""
+    body = f'{json.dumps(content, ensure_ascii=False).removesuffix("}")}, "{key}": {text}}}'
+    return Response(body, HTTPStatus.OK, {**HEADERS, **headers}, JSON)
+
+
 def no_content() -> Response:
     return Response(status_code=HTTPStatus.NO_CONTENT, headers=HEADERS)

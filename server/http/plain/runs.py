@@ -26,7 +26,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs import http_routes
 from konik.server.http.calls import CallRefused, until_disconnect
 from konik.server.http.plain.exchange import HttpExchange
-from konik.server.http.plain.responses import Problem, no_content, success
+from konik.server.http.plain.responses import Problem, no_content, success, success_with
 from konik.statemachine import version
 from konik.statemachine.commands.wf_runs import TRACE_PARENT
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
@@ -182,10 +182,12 @@ async def _outcome(exchange: HttpExchange, request: GetOutcomeRequest, location:
     if outcome.status not in TERMINAL:
         status = status_word(outcome.status, is_held=outcome.is_held)
         return success(content | {"status": status}, HTTPStatus.ACCEPTED, location=location)
-    key = "result" if outcome.status == COMPLETED else "content"
-    value = {key: json.loads(outcome.json)} if outcome.json else {}
     if outcome.status == COMPLETED:
-        return success(content | {"status": "completed"} | value, location=location)
+        content["status"] = "completed"
+        if result := outcome.json:
+            return success_with(content, "result", result, location=location)
+        return success(content, location=location)
+    value = {"content": json.loads(outcome.json)} if outcome.json else {}
     error = {"name": outcome.failure_name, "message": outcome.failure_message} | value
     return success(content | {"status": "failed", "error": error}, location=location)
 

@@ -5,7 +5,6 @@ take the heartbeats and the report.
 """
 
 import asyncio
-import json
 import re
 import secrets
 from contextlib import suppress
@@ -33,7 +32,7 @@ from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.sources import AssignedTask, TaskSource
 from konik.server.http.calls import CallRefused, until_disconnect
 from konik.server.http.plain.exchange import HttpExchange
-from konik.server.http.plain.responses import Problem, no_content, success
+from konik.server.http.plain.responses import Problem, no_content, success, success_with
 from konik.statemachine import limits, version
 from konik.statemachine.commands.workers import check_poll
 from konik.statemachine.entry import ClientId
@@ -56,6 +55,7 @@ _SEEN: Final = WeakKeyDictionary[Router, dict[tuple[str, str], float]]()
 async def claim(exchange: HttpExchange) -> Response:
     queue, name = exchange.query.get("queue", ""), TaskDefId(name=exchange.path["name"])
     poll = PollTaskRequest(task_def_id=name, client_id=exchange.query.get("worker", "http"), is_leased=True)
+    poll.reads_large_calls = True
     poll.queue = "" if queue == DEFAULT_QUEUE else queue
     check_poll(poll)
     if refusal := await exchange.serving.admit(_call(exchange, "PollTask"), poll.SerializeToString()):
@@ -113,23 +113,26 @@ async def _deliver(exchange: HttpExchange, polls: TaskSource, assigned: Assigned
         await _submit(exchange, ReportTaskRun(task_run_id=task.task_run_id, status=TASK_PENDING), task.attempt_number)
         return no_content()
     run, guid = keys.wf_run_text(task.task_run_id.wf_run_id), task.task_run_id.task_guid
-    return success(
+    return success_with(
         {
             "id": f"{run}~{guid}~{task.attempt_number}",
-            "inputs": inputs,
             "idempotency_key": f"{run}/{guid}",
             "attempt": task.attempt_number,
             "timeout_seconds": assigned.timeout_s,
             "heartbeat_seconds": HEARTBEAT_SECONDS,
-        }
+        },
+        "inputs",
+        inputs,
     )
 
 
-async def _inputs(exchange: HttpExchange, task: ScheduledTask) -> object:
-    if not any(outgoing.depends_on_type(each.value) for each in task.variables):
-        return {each.var_name: outgoing.plain(each.value) for each in task.variables}
+async def _inputs(exchange: HttpExchange, task: ScheduledTask) -> str:
+    """Returns the arguments as a JSON object. Only a query can pause, so large ones always take one."""
+    is_small = task.ByteSize() <= limits.OBJECT_BYTES_MAX
+    if is_small and not any(outgoing.depends_on_type(each.value) for each in task.variables):
+        return outgoing.serialised({each.var_name: outgoing.plain(each.value) for each in task.variables})
     request = ConvertCallRequest(task_run_id=task.task_run_id, variables=task.variables)
-    return json.loads(ConvertedCall.FromString(await exchange.ask("ConvertCall", request)).json)
+    return ConvertedCall.FromString(await exchange.ask("ConvertCall", request)).json
 
 
 async def _record_presence(exchange: HttpExchange) -> None:

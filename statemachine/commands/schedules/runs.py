@@ -28,7 +28,8 @@ def check_inputs(context: Context, request: RunWfRequest, *, is_stored: bool = T
     plan = _plan(context, request)
     if plan is None:
         raise invalid(f"Couldn't find specified WfSpec {request.wf_spec_name}")
-    engine_of(plan).check_inputs(context, plan, variables.check_inputs(plan.entrypoint, request.variables, context))
+    inputs = variables.check_inputs(plan.entrypoint, request.variables, context, plan.capacity.value_bytes)
+    engine_of(plan).check_inputs(context, plan, inputs)
     if not is_stored:
         require_strings(context, plan, request)
 
@@ -101,10 +102,11 @@ def _on_refusal(context: Context, request: ScheduledRunRequest) -> None:
 
 def _valid_inputs(context: Context, plan: Plan, request: RunWfRequest) -> dict[str, VariableValue]:
     valid = {}
+    bytes_max = plan.capacity.value_bytes
     for name, declared in plan.entrypoint.variables.items():
         if name in request.variables:
             with suppress(InvalidValue):
-                valid[name] = ingest(request.variables[name], declared.var_def.type_def, name, context)
+                valid[name] = ingest(request.variables[name], declared.var_def.type_def, name, context, bytes_max)
     return valid
 
 

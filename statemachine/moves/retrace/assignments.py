@@ -53,8 +53,8 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
             raise invalid(
                 f"the workflow has no variable {shortened(name)}; it has {', '.join(sorted(declared)) or 'none'}"
             )
-        if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
-            limit = f"the size limit of {limits.VALUE_BYTES_MAX:,} bytes"
+        if values[name].ByteSize() > (most := run.plan.capacity.value_bytes):
+            limit = f"the size limit of {most:,} bytes"
             raise invalid(f"the value for {name} exceeds {limit}. {limits.USE_STORED}")
         # A client that sends back the variables it has read would otherwise overwrite the secret with the mask.
         if values[name] == MASK and _is_masked(run, name):
@@ -113,7 +113,7 @@ def _previous(run: Run, name: str, new: VariableValue) -> VariableValue | None:
     reader = ProbingSession(run.plan.programs.module, RunHost(run))
     value = reader.show(0, name)
     run.context.fuel += reader.meter.used
-    return value if value is not None and value.ByteSize() + new.ByteSize() <= limits.VALUE_BYTES_MAX else None
+    return value if value is not None and value.ByteSize() + new.ByteSize() <= run.plan.capacity.value_bytes else None
 
 
 def _unread(run: Run, names: list[str]) -> list[str]:

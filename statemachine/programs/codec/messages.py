@@ -201,9 +201,9 @@ def _fill(message: VariableValue, document: Document, meter: Meter, depth: int) 
             _fill(entry.key, key, meter, depth + 1)
             _fill(entry.value, item, meter, depth + 1)
     elif kind is list:
-        message.json_arr = json_text.write_tree(document)
+        message.json_arr = json_text.write_tree(document, meter.capacity.value_bytes)
     elif kind is dict:
-        message.json_obj = json_text.write_tree(document)
+        message.json_obj = json_text.write_tree(document, meter.capacity.value_bytes)
 
 
 def _fill_tags(message: VariableValue, document: Document, meter: Meter, depth: int) -> Document:

@@ -34,6 +34,7 @@ from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.work import WorkMeter
+from konik.statemachine.yielding import with_yield_points, yield_point
 
 ANY_TYPE: Final = TypeDefinition()
 
@@ -63,7 +64,7 @@ class _Fraction(float):
         return number
 
 
-_DECODER: Final = json.JSONDecoder(parse_float=_Fraction)
+_DECODER: Final = json.JSONDecoder(parse_float=with_yield_points(_Fraction))
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 
@@ -71,7 +72,10 @@ def parse(meter: WorkMeter, text: str) -> Json:
     """An empty string is null. Raises INVALID_ARGUMENT."""
     meter.spend(work.PER_PART * work.json_elements(text))
     try:
-        return None if json_text.parse(text) is None else _DECODER.decode(text)
+        if json_text.parse(text) is None:
+            return None
+        yield_point()
+        return _DECODER.decode(text)
     except ValueError as error:
         cause = error.__cause__ if isinstance(error.__cause__, json.JSONDecodeError) else error
         raise invalid(f"the body is not valid JSON: {cause}") from None
@@ -87,25 +91,26 @@ def parse_object(meter: WorkMeter, text: str) -> dict[str, Json]:
 def well_formed(reader: Reader, value: VariableValue) -> VariableValue:
     """Raises INVALID_ARGUMENT for a value that no command would store."""
     try:
-        return ingest(value, None, "the value", reader)
+        return ingest(value, None, "the value", reader, limits.LARGE_VALUE_BYTES_MAX)
     except InvalidValue as error:
         raise invalid(str(error)) from None
 
 
-def unchecked(document: Json, declared: TypeDefinition) -> VariableValue | None:
+def unchecked(document: Json, declared: TypeDefinition, bytes_max: int) -> VariableValue | None:
     """Converts a document that has passed its screen. Returns None if it needs a `Conversion` after all."""
     if document is None:
         return VariableValue()
     value = _by_class(float(document) if type(document) is _Fraction else document)
     fits = types.belongs(value, declared) or types.is_open(declared)
-    return value if fits and value.ByteSize() <= limits.VALUE_BYTES_MAX else None
+    return value if fits and value.ByteSize() <= bytes_max else None
 
 
 class Conversion:
     """Converts the values of one request for the version that will read them, and collects the wrong parts."""
 
-    def __init__(self, context: Context, plan: Plan | None) -> None:
+    def __init__(self, context: Context, plan: Plan | None, bytes_max: int = limits.VALUE_BYTES_MAX) -> None:
         self._context, self._plan = context, plan
+        self._bytes_max = bytes_max
         self._rounded = set[float]()
         self._misspelt = set[str]()
         self._has_met_union = False
@@ -135,12 +140,12 @@ class Conversion:
     def converted(self, document: Json, declared: TypeDefinition, described: Json, path: str) -> VariableValue:
         """Like `value`, for a command that makes the strict check itself."""
         value = self._convert(document, declared, Place.of_value(self._context, self._plan, described), path)
-        if value.ByteSize() > limits.VALUE_BYTES_MAX:
-            self.wrong[path] = f"a value of at most {limits.VALUE_BYTES_MAX:,} bytes"
+        if value.ByteSize() > self._bytes_max:
+            self.wrong[path] = f"a value of at most {self._bytes_max:,} bytes"
         return value
 
     def check(self, value: VariableValue, described: Json, path: str, note: Note = BLANK) -> None:
-        if self._plan is not None and described not in (UNKNOWN, "any") and value.ByteSize() <= limits.VALUE_BYTES_MAX:
+        if self._plan is not None and described not in (UNKNOWN, "any") and value.ByteSize() <= self._bytes_max:
             wrong = engine_of(self._plan).check_value(self._context, self._plan, described, value, note, self._rounded)
             self.wrong |= {path + inner: text for inner, text in wrong.items() if path + inner not in self._misspelt}
 
@@ -155,6 +160,7 @@ class Conversion:
         return bool(self.wrong or self._rounded) or self._has_met_union or may_seal
 
     def _convert(self, document: Json, declared: TypeDefinition, place: Place, path: str) -> VariableValue:
+        yield_point()
         document = _as_meant(document, place)
         match declared.WhichOneof("defined_type"), document:
             case _, None:
@@ -218,6 +224,7 @@ class Conversion:
 
     def _respelt(self, document: Json, place: Place, path: str) -> Json:
         """Gives amounts and large integers the spellings in which stored JSON keeps their digits, in place."""
+        yield_point()
         kind = type(document := _as_meant(document, place))
         if kind is list:
             for index, each in enumerate(document):
@@ -271,6 +278,7 @@ def _as_meant(document: Json, place: Place) -> Json:
 def _by_class(document: Json) -> VariableValue:
     if type(document) in SCALAR_CASES:
         return VariableValue(**{SCALAR_CASES[type(document)]: document})
+    yield_point()
     text = _ENCODER.encode(document)
     return VariableValue(json_arr=text) if type(document) is list else VariableValue(json_obj=text)
 

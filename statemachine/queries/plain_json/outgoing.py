@@ -20,6 +20,7 @@ from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import failed_precondition
+from konik.statemachine.yielding import yield_point
 
 _INTEGER: Final = re.compile(r"-?[0-9]{1,4000}")
 _WITH_ZONE: Final = re.compile(r"([0-9]{4}-[-+:.0-9TZ]+)\[[-+/.\w]+\]")
@@ -37,14 +38,21 @@ def plain(value: VariableValue, place: Place | None = None) -> Json:
     if (text := value.json_obj or value.json_arr) and not depends_on_type(value):
         return json.loads(text)
     meter = Meter()
-    meter.refill(MESSAGE_COST * limits.OBJECT_BYTES_MAX)  # The value's size bounds the work.
+    meter.refill(MESSAGE_COST * limits.LARGE_VALUE_BYTES_MAX)  # The value's size bounds the work.
     try:
         return _plain(document_of(value, meter), place or Place(meter))
     except Raised:
         raise failed_precondition("the value has a malformed time zone, so JSON cannot show it; use gRPC") from None
 
 
+def serialised(document: Json) -> str:
+    """Serialises what `plain` has returned."""
+    yield_point()
+    return json.dumps(document, ensure_ascii=False)
+
+
 def _plain(document: Document, place: Place) -> Json:
+    yield_point()
     match document:
         case dict() if _INTEGER.fullmatch(digits := escaped(document, "$int") or "") and place.has(IntType, AnyType):
             return int(digits)

@@ -165,7 +165,8 @@ def fill[Page: "Results"](
         read = size + reader.loaded_bytes - loaded_before
         is_late = found + misses >= at_least and reader.is_overdue()
         # Misses and loaded bytes also end a page, so a search that matches little still has a bounded cost.
-        if found == limit or misses == misses_max or read > PAGE_BYTES_MAX or is_late:
+        is_full = read > PAGE_BYTES_MAX and found + misses > 0  # An object with a large value gets a page of its own.
+        if found == limit or misses == misses_max or is_full or is_late:
             (page if sharing is None else sharing.share).bookmark = key
             break
         result = pick(value) if pick else value

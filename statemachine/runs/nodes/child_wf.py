@@ -14,13 +14,13 @@ from konik.statemachine import limits, version
 from konik.statemachine.definitions import child_key
 from konik.statemachine.limits.names import is_name
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs import ids, starts, wf_runs
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.runs import ids, outputs, starts, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope, require_parameters
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError, shortened
@@ -44,8 +44,13 @@ def start_child(
     for name in sorted(node.inputs):
         inputs[name] = _without_claim(evaluate(node.inputs[name], scope))
         started.inputs[name].CopyFrom(inputs[name])
+    if at.run.plan.has_large_values and started.ByteSize() > limits.VALUE_BYTES_MAX:
+        started.ClearField("inputs")  # A flush would otherwise find the NodeRun too large.
     at.run.save_node_run(at.node_run)
     plan = _plan(at, scope) if choose is None else choose(at, _plan(at, scope), inputs)
+    if at.run.plan.has_large_values:
+        for name, value in inputs.items():
+            _require_size(f"the argument {name}", value, plan)
     _check_inputs(at, plan, inputs)
     for name, declared in plan.entrypoint.variables.items():
         if name in inputs and declared.var_def.type_def.masked:
@@ -154,8 +159,11 @@ def _has_ended(at: At) -> bool:
         raise NodeFailure("CHILD_FAILURE", "the child WfRun is not there any more")
     if child.wf_run.status not in TERMINAL:
         return False
-    at.work = thread = child.threads[0]
+    at.work = child
+    thread = child.threads[0]
     if thread.status == COMPLETED:
+        if child.plan.has_large_values:
+            _require_size("the result of the child", thread.output, at.run.plan)
         return True
     failures = child.node_run(thread).failures
     if thread.status == EXCEPTION and failures:
@@ -165,7 +173,15 @@ def _has_ended(at: At) -> bool:
 
 
 def _output(at: At) -> VariableValue | None:
-    return at.work.output if at.work.HasField("output") else None
+    child: Run = at.work
+    return outputs.whole(at.run.context, child.wf_run) if child.threads[0].HasField("output") else None
+
+
+def _require_size(what: str, value: VariableValue, reader: Plan) -> None:
+    """Raises Rejection if a workflow without large values would get one."""
+    if (size := value.omitted_bytes or value.ByteSize()) > (most := reader.capacity.value_bytes):
+        message = f"{what} has {size:,} bytes, and {reader.name} takes at most {most:,}. {limits.USE_STORED}"
+        raise Rejection(Code.RESOURCE_EXHAUSTED, message)
 
 
 register(NodeType(Kind.RUN_CHILD_WF, arrive=start_child, output=_child_id))

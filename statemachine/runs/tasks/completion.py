@@ -72,7 +72,7 @@ def keep_late_failure(task: Task, report: ReportTaskRun) -> None:
         return
     delay_ms = min(report.retry_after.delay_ms, limits.RETRY_AFTER_MS_MAX) if report.HasField("retry_after") else None
     task.task_run.late_failure.CopyFrom(LateFailure(error=report.error, delay_ms=delay_ms))
-    if not history.trim(task.task_run):
+    if not history.trim(task.task_run, task.has_large_values):
         raise invalid(f"the task {task.task_def} cannot take this error: it is too large to be stored")
     task.save()
 

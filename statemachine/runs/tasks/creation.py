@@ -6,6 +6,7 @@ from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
+from konik.statemachine.context import size_refusal
 from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.permits import requests
@@ -116,6 +117,7 @@ def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatur
             "VAR_SUB_ERROR",
             f"TaskDef {task_def.id.name} takes {len(taken)} inputs, the node gives {len(given)}",
         )
+    size = 0
     for position, assignment in enumerate(given):
         name, type_def, is_masked = taken[position]
         try:
@@ -127,6 +129,9 @@ def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatur
         except EvaluationError as error:
             message = f"Failed calculating TaskRun Input Vars: Variable {name} invalid: {error}"
             raise NodeFailure("VAR_SUB_ERROR", message) from error
+        if run.plan.has_large_values and (size := size + value.ByteSize()) > (most := limits.LARGE_VALUE_BYTES_MAX):
+            message = f"the arguments of {task_def.id.name} exceed the limit of {most:,} bytes. {limits.USE_STORED}"
+            raise size_refusal(run.context.txn, message)
         filled = task_run.input_variables.add()
         filled.var_name = name
         filled.value.CopyFrom(value)

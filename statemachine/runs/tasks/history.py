@@ -24,9 +24,14 @@ def latest_number(task_run: TaskRun) -> int:
     return dropped + len(task_run.attempts) - (2 if dropped else 1)
 
 
-def trim(task_run: TaskRun) -> bool:
-    """Trims the history until the TaskRun fits its limits. Returns False if it is too large without any history."""
+def trim(task_run: TaskRun, has_large_values: bool = False) -> bool:
+    """Trims the history until the TaskRun fits its limits. Returns False if it is too large without any history.
+
+    With `has_large_values`, the arguments and the result have limits of their own, and do not count.
+    """
     excess = task_run.ByteSize() - limits.TASK_RUN_BYTES_MAX
+    if excess > 0 and has_large_values:
+        excess -= arguments_bytes(task_run) + task_run.attempts[-1].output.ByteSize()
     kept_max = limits.UNLIMITED_ATTEMPTS_KEPT_MAX if task_run.unlimited_retries else limits.TASK_ATTEMPTS_KEPT_MAX
     if excess <= 0 and len(task_run.attempts) <= kept_max:
         return True
@@ -45,6 +50,10 @@ def trim(task_run: TaskRun) -> bool:
     if dropped + to_drop:
         attempts.insert(0, _placeholder(dropped + to_drop))
     return excess <= 0
+
+
+def arguments_bytes(task_run: TaskRun) -> int:
+    return sum(argument.value.ByteSize() for argument in task_run.input_variables[:])
 
 
 def _shorten(attempts: Sequence[TaskAttempt], wanted: int) -> int:

@@ -11,6 +11,8 @@ enqueue only if nothing there matches (`revisions.py`). A match starts the attem
 
 A *shared* ticket waits for several queues at once (`task_sets.py`), and takes the oldest attempt of any of them.
 
+A call whose arguments are too large for the ticket's worker ends with an error instead, and the ticket keeps waiting.
+
 A ticket is in one of two states:
 
 * Waiting, in TICKET (`tickets.py`). It leaves when it is matched or withdrawn, when its process is lost, or when a new
@@ -31,7 +33,7 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import groupby
 from operator import attrgetter
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
+from konik.api.pb.enums_pb2 import TASK_INPUT_VAR_SUB_ERROR, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.internal_pb2 import AttemptRef, RemainingKeys, Ticket, TicketRef
 from konik.api.pb.task_requests_pb2 import TaskSet
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -42,6 +44,7 @@ from konik.statemachine.meta import PUBLIC_URL_KEY, signatures
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.tasks import (
+    history,
     parking,
     plain_workers,
     presence,
@@ -61,8 +64,8 @@ from konik.statemachine.topology import routing, slots
 
 _WANTED = attrgetter("tenant", "task_def", "queue", "task_def_revision", "shared")
 
-Take = Callable[[Context, revisions.Pair, Process, Ticket], None]
-"""Takes an attempt out of its queue, and assigns it to the ticket."""
+Take = Callable[[Context, revisions.Pair, Process, Ticket], bool]
+"""Takes an attempt out of its queue, and assigns it to the ticket. Returns False if its worker cannot read the call."""
 
 
 def offer(task: Task, *, first: bool) -> None:
@@ -103,11 +106,14 @@ def poll(context: Context, process: Process, offered: Iterable[Ticket], take: Ta
         else:  # The ticket has outlasted its connection or overtaken it, so its node must submit both again.
             context.effects.append(ProcessLost(process))
             continue
+        served = 0
         attempts = _attempts_for(context, alike[0], len(alike))
-        for found, ticket in zip(attempts, alike, strict=False):
-            take(context, found, process, ticket)
-        if unserved := alike[len(attempts) :]:
+        for found in attempts:
+            served += take(context, found, process, alike[served])
+        if unserved := alike[served:]:
             tickets.enqueue(context, process, unserved, line)
+        if served < len(attempts):  # Further attempts may wait behind those that have failed.
+            context.send(_on_rematch, RemainingKeys(start=line, stop=keys.after(line)))
 
 
 def _attempts_for(context: Context, ticket: Ticket, count: int) -> list[revisions.Pair]:
@@ -122,13 +128,13 @@ def _attempts_for(context: Context, ticket: Ticket, count: int) -> list[revision
     )
 
 
-def take(context: Context, queued: revisions.Pair, process: Process, ticket: Ticket) -> None:
+def take(context: Context, queued: revisions.Pair, process: Process, ticket: Ticket) -> bool:
     attempt = TASK_QUEUE.parse(queued[1])
     task = _scheduled(context, attempt)
     context.txn.delete(queued[0])
     context.txn.delete(_pointer_key(task))
     _signal_change(task)
-    _assign(task, attempt, process, ticket)
+    return _assign(task, attempt, process, ticket)
 
 
 def rematch(context: Context) -> None:
@@ -149,8 +155,8 @@ def _on_rematch(context: Context, left: RemainingKeys) -> None:
     if is_lost:
         following = first[0] + b"\0"
     elif found := _attempts_for(context, ticket, 1):
-        withdraw(context, process, TicketRef(stream=ticket.stream, number=ticket.number))
-        take(context, found[0], process, ticket)
+        if take(context, found[0], process, ticket):
+            withdraw(context, process, TicketRef(stream=ticket.stream, number=ticket.number))
         following = first[0]
     context.send(_on_rematch, RemainingKeys(start=following, stop=left.stop))
 
@@ -326,8 +332,8 @@ def offer_at(task: Task, attempt: AttemptRef) -> None:
         task.task_run.is_fresh = is_fresh and version.CALL_STATES.is_active(context.txn)
         return
     waiting = TICKETS.parse(found[1])
-    _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket)
-    context.txn.write(tickets.without_first(found[0], waiting))
+    if _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket):
+        context.txn.write(tickets.without_first(found[0], waiting))
 
 
 def _oldest_ticket(task: Task, name: str, lane: revisions.Lane) -> revisions.Pair | None:
@@ -343,9 +349,13 @@ def _oldest_ticket(task: Task, name: str, lane: revisions.Lane) -> revisions.Pai
     return found
 
 
-def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket: Ticket) -> None:
-    """Starts the attempt."""
+def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket: Ticket) -> bool:
+    """Starts the attempt and returns True, unless the ticket's worker cannot read the call."""
     attempt, context = task.attempt, task.context
+    if not (ticket.HasField("shared") or ticket.reads_large_calls) and task.has_large_values:
+        if (size := history.arguments_bytes(task.task_run)) > limits.ORDINARY_ARGUMENTS_BYTES_MAX:
+            _refuse(task, ticket, size)
+            return False
     (node, nonce), stream, number = process, ticket.stream, ticket.number
     task.set_status(TASK_RUNNING)
     set_timestamp(attempt.start_time, context.now_ms)
@@ -364,6 +374,19 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
     key = keys.of_process(keys.ASSIGNED, node, nonce) + tickets.ID.pack(stream, number)
     context.txn.put(key, assigned.SerializeToString(deterministic=True))
     context.effects.append(_delivery(task, process, stream, number))
+    return True
+
+
+def _refuse(task: Task, ticket: Ticket, size: int) -> None:
+    """Delivering the call would break the worker's stream, and every retry would break it again."""
+    task.attempt.error.is_too_large = True
+    task.drop(
+        f"the arguments have {size:,} bytes, and the worker {ticket.worker_id} reads at most "
+        f"{limits.ORDINARY_ARGUMENTS_BYTES_MAX:,}. Pass less, or serve the task with Konik's worker or over plain JSON",
+        TASK_INPUT_VAR_SUB_ERROR,
+    )
+    if task.number:
+        task_runs.review_incident(task.context, task.task_run.id)
 
 
 def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) -> Delivery:

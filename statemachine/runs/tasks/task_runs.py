@@ -130,6 +130,10 @@ class Task:
         return self.context.plan(wf_spec_key(self.context.tenant, self.task_run.source.wf_spec_id))
 
     @property
+    def has_large_values(self) -> bool:
+        return (plan := self.plan) is not None and plan.has_large_values
+
+    @property
     def node_run_id(self) -> NodeRunId:
         """The NodeRun of its step, or of its form."""
         source = self.task_run.source
@@ -149,7 +153,7 @@ class Task:
             self.release_permits()
             copy_fields(self.task_run.next_attempt, self.task_run, ROUTE).ClearField("next_attempt")
         self.task_run.attempts.add()
-        history.trim(self.task_run)
+        history.trim(self.task_run, self.has_large_values)
         self.attempt = self.task_run.attempts[-1]
         self.number += 1
 
@@ -176,9 +180,11 @@ class Task:
         """Tells its rates whether a worker has the latest attempt. Returns whether it keeps its permits."""
         return not self.task_run.permits or claims.set_started(self.context, self.task_run.id, has_started)
 
-    def drop(self, message: str = "the task was cancelled before this attempt started") -> None:
-        """Ends a cancelled TaskRun whose latest attempt no worker has."""
-        self.set_status(TASK_FAILED)
+    def drop(
+        self, message: str = "the task was cancelled before this attempt started", status: TaskStatus = TASK_FAILED
+    ) -> None:
+        """Ends a TaskRun whose latest attempt no worker has, without a retry."""
+        self.set_status(status)
         self.release_permits()
         self.attempt.paused = False
         self.attempt.error.message = message

@@ -50,6 +50,7 @@ def _follows(ticket: Ticket, last: Ticket) -> bool:
         ticket.number == last.number + 1
         and ticket.stream == last.stream
         and ticket.is_leased == last.is_leased
+        and ticket.reads_large_calls == last.reads_large_calls
         and ticket.worker_id == last.worker_id
         and ticket.worker_version == last.worker_version
         and ticket.HasField("worker_version") == last.HasField("worker_version")

@@ -17,16 +17,17 @@ import math
 import re
 from base64 import b64encode
 from collections.abc import Callable
+from functools import partial
 from itertools import accumulate
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from konik.api.pb.enums_pb2 import BYTES, DOUBLE, JSON_ARR, JSON_OBJ
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.limits import JSON_DEPTH_MAX, JSON_PATH_VISITS_MAX, VALUE_BYTES_MAX
+from konik.statemachine.limits import JSON_DEPTH_MAX, JSON_PATH_VISITS_MAX, LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX
 from konik.statemachine.values.casts import to_text
-from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.errors import EvaluationError, ValueTooLarge
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN, double_text
 from konik.statemachine.values.value import (
     NULL,
@@ -40,6 +41,7 @@ from konik.statemachine.values.value import (
     of_json_obj,
     of_str,
 )
+from konik.statemachine.yielding import with_yield_points, yield_point
 
 Json = None | bool | int | float | str | list["Json"] | dict[str, "Json"]
 
@@ -61,6 +63,8 @@ _COUNTED_MAX: Final = 2_000
 _PEELED_LEVELS_MAX: Final = 8
 _WRITTEN_CHARACTERS_MAX: Final = 26 * JSON_PATH_VISITS_MAX
 """Enough for the longest list of aggregates, so that an infinity in it is reported before its length."""
+_CHARACTERS_PER_YIELD: Final = 50_000
+"""A longer text has yield points while it is parsed or written."""
 
 
 def parse(text: str) -> Json:
@@ -76,7 +80,7 @@ def parse(text: str) -> Json:
     if _is_too_deep(text):
         raise ValueError(f"nested more than {JSON_DEPTH_MAX} deep")
     try:
-        document: Json = _DECODER.decode(text)
+        document: Json = _decoders_for(text).strict.decode(text)
     except json.JSONDecodeError as error:
         raise ValueError("not strict JSON") from error
     if _SURROGATE_ESCAPE.search(text):
@@ -89,35 +93,41 @@ def parse_stored(text: str) -> Any:
     return msgspec.json.decode(text)
 
 
-def write(document: Json) -> str:
+def write(document: Json, bytes_max: int = VALUE_BYTES_MAX) -> str:
     """Serialises a document in its stored form.
 
     Raises EvaluationError for NaN and infinities, and for a document too deep or too large to be parsed again.
     """
-    return _finished(_Serialiser().text(document))
+    return _finished(_Serialiser(bytes_max).text(document), bytes_max)
 
 
-def write_tree(document: Json) -> str:
+def write_tree(document: Json, bytes_max: int = VALUE_BYTES_MAX) -> str:
     """Like `write`, but many times faster. No object or list may occur so often that the text could fill the memory."""
     try:
         text = _encode(document)
     except ValueError, RecursionError:
-        return write(document)
-    return write(document) if _has_scientific_float(text) else _finished(text)
+        return write(document, bytes_max)
+    return _corrected(document, text, bytes_max)
 
 
 def write_stored(document: Json) -> str:
     """Like `write_tree`, for a part of a document from `parse_stored`. msgspec would write NaN as `null`."""
-    text = _encode_quickly(document).decode()
-    return write(document) if _has_scientific_float(text) else _finished(text)
+    return _corrected(document, _encode_quickly(document).decode(), LARGE_VALUE_BYTES_MAX)
 
 
-def normalise(text: str) -> str | None:
+def _corrected(document: Json, text: str, bytes_max: int) -> str:
+    """Returns the stored form of a document that a library has written as `text`."""
+    if len(text) > _CHARACTERS_PER_YIELD:
+        yield_point()
+    return write(document, bytes_max) if _has_scientific_float(text) else _finished(text, bytes_max)
+
+
+def normalise(text: str, bytes_max: int = VALUE_BYTES_MAX) -> str | None:
     """Returns the stored form of JSON, or None for an empty string and `null`. Raises like `parse` and `write`."""
     if (quick := _read_quickly(text)) is not None:
-        return bounded(quick[1])
+        return bounded(quick[1], bytes_max)
     parsed = parse(text)
-    return None if parsed is None else write(parsed)
+    return None if parsed is None else write(parsed, bytes_max)
 
 
 def _read_quickly(text: str) -> tuple[Json, str] | None:
@@ -134,7 +144,10 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
         # Repeated keys are found by counting quotes, which a quote that is escaped as \u0022 would upset.
         if (may_have_escapes and "\\u0022" in text) or (outline.count("[") > JSON_DEPTH_MAX and _is_too_deep(text)):
             return None
-        document = _PLAIN_LONG_DECODER.decode(text) if _LONG_NUMBER in outline else _PLAIN_DECODER.decode(given)
+        decoders = _SHORT if len(text) <= _CHARACTERS_PER_YIELD else _decoders_for(text)
+        document = decoders.plain_long.decode(text) if _LONG_NUMBER in outline else decoders.plain.decode(given)
+        if decoders is _LONG:
+            yield_point()
         written = _encode_quickly(document)  # Raises for a lone surrogate.
     except ValueError, msgspec.DecodeError:
         return None
@@ -160,8 +173,8 @@ def _escaped(text: str) -> str:
     return text
 
 
-def _finished(text: str) -> str:
-    text = bounded(_escaped(text))
+def _finished(text: str, bytes_max: int) -> str:
+    text = bounded(_escaped(text), bytes_max)
     if _is_too_deep(text):
         raise EvaluationError(f"JSON nested more than {JSON_DEPTH_MAX} deep")
     return text
@@ -249,10 +262,12 @@ def _same(a: Json, b: Json, exact: bool) -> bool:
 class _Serialiser:
     """Serialises a document. A JSONPath can repeat a large part many times, so it stops once the text is too long."""
 
-    __slots__ = ("_left",)
+    __slots__ = ("_bytes_max", "_left", "_left_at_yield")
 
-    def __init__(self) -> None:
-        self._left = _WRITTEN_CHARACTERS_MAX
+    def __init__(self, bytes_max: int) -> None:
+        self._bytes_max = bytes_max
+        self._left = max(_WRITTEN_CHARACTERS_MAX, bytes_max + 1)
+        self._left_at_yield = self._left - _CHARACTERS_PER_YIELD
 
     def text(self, document: Json) -> str:
         left = self._left
@@ -270,8 +285,11 @@ class _Serialiser:
         else:
             made = "null" if document is None else str(document).lower()
         self._left = left - len(made) - 1
-        if self._left < 0:
-            raise EvaluationError(f"The result is longer than {VALUE_BYTES_MAX} bytes")
+        if self._left < self._left_at_yield:
+            if self._left < 0:
+                raise ValueTooLarge(self._bytes_max)
+            self._left_at_yield = max(self._left - _CHARACTERS_PER_YIELD, 0)
+            yield_point()
         return made
 
 
@@ -339,13 +357,31 @@ def _refuse_lone_surrogates(document: Json) -> None:
         raise ValueError("half of a surrogate pair is not text") from error
 
 
-_DECODER: Final = json.JSONDecoder(
-    parse_int=_integer, parse_float=_fraction, parse_constant=_refuse_constant, object_pairs_hook=_members
-)
-_PLAIN_DECODER: Final = msgspec.json.Decoder(float_hook=_plain_fraction)
-_PLAIN_LONG_DECODER: Final = json.JSONDecoder(
-    parse_int=_plain_integer, parse_float=_plain_fraction, parse_constant=_refuse_constant
-)
+class _Decoders(NamedTuple):
+    strict: json.JSONDecoder
+    plain: msgspec.json.Decoder[Json]
+    plain_long: json.JSONDecoder
+    """Like `plain`, for a text that may have an integer beyond 64 bits."""
+
+
+def _decoders(wrap: Callable[[Callable[[Any], Any]], Callable[[Any], Any]]) -> _Decoders:
+    decoder = partial(json.JSONDecoder, parse_constant=_refuse_constant)
+    return _Decoders(
+        decoder(parse_int=wrap(_integer), parse_float=wrap(_fraction), object_pairs_hook=wrap(_members)),
+        msgspec.json.Decoder(float_hook=wrap(_plain_fraction)),
+        decoder(parse_int=wrap(_plain_integer), parse_float=wrap(_plain_fraction)),
+    )
+
+
+def _decoders_for(text: str) -> _Decoders:
+    if len(text) <= _CHARACTERS_PER_YIELD:
+        return _SHORT
+    yield_point()
+    return _LONG
+
+
+_SHORT: Final = _decoders(lambda hook: hook)
+_LONG: Final = _decoders(with_yield_points)
 _encode: Final = json.JSONEncoder(
     ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")
 ).encode

@@ -71,7 +71,7 @@ def test_a_mistake_is_raised_at_the_call_and_leaves_the_transaction_usable(app):
         for error, message, call in [
             (TypeError, "missing a required argument", lambda: transaction.start(bill)),
             (ValueConversionError, "order of bill: Order.cents: int", lambda: transaction.start(bill, Order("A", "5"))),
-            (ValueConversionError, "note has .* Stored", lambda: transaction.start(bill, ORDER, "x" * 2**20)),
+            (ValueConversionError, "note has .* Stored", lambda: transaction.start(bill, ORDER, "x" * 9_000_000)),
             (WorkflowError, "not a @workflow", lambda: transaction.start("bill")),
             (WorkflowError, "not schedules", lambda: transaction.start(bill.every("0 8 * * *"), ORDER)),
             (WorkflowError, "not a valid run id", lambda: transaction.start(bill.options(id="a b"), ORDER)),
@@ -95,7 +95,9 @@ def test_the_limits_at_the_call_are_the_clusters():
     assert (commands.HEADERS_MAX, commands.HEADERS_BYTES_MAX) == (limits.HEADERS_MAX, limits.HEADERS_BYTES_MAX)
     assert commands.HEADER_NAME_BYTES_MAX == admission.FIELDS["Header.name"].most
     assert commands.JSON_DEPTH_MAX == limits.JSON_DEPTH_MAX
-    assert commands.JSON_ELEMENTS_MAX == admission.TOTALS["RunWfRequest"].json_elements_max
+    assert commands.JSON_ELEMENTS_MAX == admission.TOTALS["PutCorrelatedEventRequest"].json_elements_max
+    assert commands.START_JSON_ELEMENTS_MAX == admission.TOTALS["RunWfRequest"].json_elements_max
+    assert commands.LARGE_VALUE_BYTES_MAX == limits.LARGE_VALUE_BYTES_MAX
     assert commands._RUN_ID.pattern == ids._CHOSEN.pattern
 
 

@@ -72,7 +72,7 @@ def test_an_input_has_the_limit_of_a_stored_object_and_a_computed_value_a_lower_
     assert cluster.run_wf("built", {"text": "a" * (limits.VALUE_BYTES_MAX - 100)}).status == "COMPLETED"
     run = cluster.run_wf("built", {"text": "a" * (limits.VALUE_BYTES_MAX + 1)})
     assert str(limits.VALUE_BYTES_MAX) in run.read().thread_runs[0].error_message
-    with pytest.raises(ResourceExhausted, match=f"{limits.OBJECT_BYTES_MAX:,}"):
+    with pytest.raises(ResourceExhausted, match=str(limits.OBJECT_BYTES_MAX)):
         cluster.run_wf("built", {"text": "a" * (limits.OBJECT_BYTES_MAX + 1)})
 
 

@@ -108,7 +108,7 @@ def test_shared_parts_are_charged_each_time():
 def test_a_value_that_is_too_large_names_the_limit():
     program = Program(list[str])
     with pytest.raises(LimitExceeded, match="8,400,000 bytes"):
-        program.encode(List(program.meter, ["<" * 200_000]))
+        program.encode(List(program.meter, ["<" * 1_500_000]))
 
 
 @contextlib.contextmanager

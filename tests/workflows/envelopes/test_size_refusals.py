@@ -30,20 +30,15 @@ def flow(text: str = "", padding: int = 0, count: int = 0, is_checkpoint: bool =
 
 @pytest.mark.parametrize(
     "inputs",
-    [
-        {"count": 2_000_000},
-        {"count": 600_000, "padding": 300_000},
-        {"padding": 522_000},
-        {"count": 1_046_990, "is_checkpoint": True},
-    ],
-    ids=["a result", "inputs and a result", "an argument", "a checkpoint"],
+    [{"count": 9_000_000}, {"padding": 4_300_000}, {"count": 1_046_990, "is_checkpoint": True}],
+    ids=["a result", "an argument", "a checkpoint"],
 )
 def test_in_a_run(inputs):
     with pytest.raises(RunFailed, match=ADVICE):
         _ = Cluster(flow, retries=False).start(flow, **inputs).result
 
 
-@pytest.mark.parametrize("count", [1_046_990, pytest.param(2_000_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [8_407_000, pytest.param(11_000_000, marks=pytest.mark.slow)])
 def test_in_a_request(count):
     cluster, text = Cluster(flow), "x" * count
     run = cluster.start(flow)
@@ -60,7 +55,7 @@ def test_in_a_request(count):
 
 
 def test_before_the_log_and_in_the_client():
-    request = RunWfRequest(variables={"text": to_value("x" * 9_000_000)}).SerializeToString()
+    request = RunWfRequest(variables={"text": to_value("x" * 11_000_000)}).SerializeToString()
 
     with pytest.raises(Rejection, match=ADVICE) as refusal:
         admission.read(RunWfRequest, request)

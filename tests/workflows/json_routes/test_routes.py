@@ -134,7 +134,7 @@ def test_every_malformed_request_gets_problem_details(http):
         ],
         404: [http.get("/v1/runs/a%0A%00"), http.get("/v1/nothing"), http.post("/v1/workflows/nothing")],
         405: [http.get("/v1/workflows/a")],
-        413: [http.post("/v1/workflows/a", b" " * 3_000_000)],
+        413: [http.post("/v1/workflows/a", b" " * 13_000_000)],
         415: [http.post("/v1/workflows/a", {}, content_type="text/plain")],
     }
     for status, found in answers.items():

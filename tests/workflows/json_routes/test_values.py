@@ -61,7 +61,7 @@ def test_a_refusal_has_every_wrong_field_and_nothing_reaches_the_log(kit, http):
         "/order/lines/3/unit_price": "expected the key unit_price, not unitPrice",
         "/order/note": "expected a string",
     }
-    for body in (b"", {"order": 5}, {"order": {"lines": [], "note": "x" * 1_500_000}}):
+    for body in (b"", {"order": 5}, {"order": {"lines": [], "note": "x" * 8_400_000}}):
         assert list(http.post("/v1/workflows/echo", body).wrong) == ["/order"]
     for body in (b"{", b"[]", b'{"a": 1, "a": 2}', b'{"a": NaN}', b'{"\\ud800": 1}', b"\xff", b"[" * 9999, b"1e999"):
         assert http.post("/v1/workflows/echo", body).status == 400

@@ -18,7 +18,7 @@ from konik.statemachine.moves.retrace.tracing.history import Incomplete, PastSte
 from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage.cells import name_key
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, outputs
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -156,7 +156,7 @@ def _child_result(step: PastStep) -> VariableValue:
     child = child_wf.child_of(step)
     if child is None or child.wf_run.status != COMPLETED:
         raise Incomplete("it has waited for a child workflow whose result was deleted")
-    return child.threads[0].output
+    return outputs.whole(step.run.context, child.wf_run)
 
 
 def failure(step: PastStep, plan: Plan) -> Failure:

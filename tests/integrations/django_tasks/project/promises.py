@@ -98,8 +98,8 @@ class Promises(SimpleTestCase):
         assert until(fail.enqueue("long")).errors[0].exception_class is KeyError
 
     def test_a_result_that_is_too_large_beside_its_arguments_is_signalled_as_failed(self):
-        assert until(echo.enqueue("x" * 520_000)).status == Status.SUCCESSFUL
-        result = until(echo.enqueue("x" * 600_000))
+        assert until(echo.enqueue("x" * 4_100_000)).status == Status.SUCCESSFUL
+        result = until(echo.enqueue("x" * 4_300_000))
         assert (result.status, result.errors[0].exception_class) == (Status.FAILED, ValueConversionError)
         assert ["task_finished", "TaskBackend", "FAILED", True, 1] in signals_of(result)
 
@@ -107,7 +107,7 @@ class Promises(SimpleTestCase):
         text = "\u0436" * 200_000 + "\\\ud800"
         assert until(echo.enqueue(text)).return_value == [[text], {}]
         with self.assertRaisesRegex(ValueConversionError, "pass its key"):
-            echo.enqueue(text * 3)
+            echo.enqueue(text * 22)
 
     def test_signals(self):
         assert signals_of(until(double.enqueue(1))) == [

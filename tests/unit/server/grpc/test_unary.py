@@ -189,7 +189,7 @@ async def test_what_is_too_large_for_ever_says_nothing_of_coming_again(serving, 
 
 
 async def test_a_request_above_the_size_limit_is_refused_without_details(serving, client):
-    error = await client.refusal("RunWf", b"\x0a" + b"x" * (9 << 20))
+    error = await client.refusal("RunWf", b"\x0a" + b"x" * (13 << 20))
     assert error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
     assert "grpc-status-details-bin" not in dict(list(error.trailing_metadata()))
     assert serving.calls == []

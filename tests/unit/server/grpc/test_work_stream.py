@@ -371,7 +371,7 @@ async def test_a_message_that_makes_no_sense_ends_the_stream(serving, client, me
 async def test_an_oversized_report_is_submitted_as_a_failure_and_its_stream_continues(serving, client):
     call, _ = await opened(serving, client)
     oversized = report("a")
-    oversized.output.str = "x" * 5_000_000
+    oversized.output.str = "x" * 11_000_000
     await call.write(WorkRequest(reports=[oversized, report("b")]).SerializeToString())
     await serving.until(lambda: len(serving.submitted) == 2)
     first, second = (ReportTaskRun.FromString(made[1]) for made in serving.submitted)

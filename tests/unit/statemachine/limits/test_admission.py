@@ -64,6 +64,8 @@ def test_each_field_is_admitted_at_its_limit_and_refused_beyond_it(is_long_list)
         totals = admission.TOTALS.get(descriptor.name, admission.Totals())
         if descriptor is ReportTaskRun.DESCRIPTOR or limit.most >= totals.bytes_max:
             continue
+        if name in admission._LARGE_FIELDS and admission.takes_large_values(GetMessageClass(descriptor)):
+            continue  # Only the request's total limits it.
         refused = refusal(filled(name, limit.most + 1))
         expected = f"{name.removesuffix('[]')} has {limit.most + 1:,} {limit.unit}; the limit is "
         expected += limit.wording or f"{limit.most:,}"
@@ -80,8 +82,8 @@ def test_a_string_is_measured_in_bytes():
 @pytest.mark.parametrize(
     ("value", "count", "message"),
     [
-        ({"str": "x" * 1_000_000}, 9, "the RunWfRequest has 9,000,135 bytes; the limit is 8,388,608"),
-        ({"json_arr": f"[{'0,' * 400_000}0]"}, 3, "has 1,200,003 JSON elements; the limit is 600,000"),
+        ({"str": "x" * 1_200_000}, 9, "the RunWfRequest has 10,800,135 bytes; the limit is 10,485,760"),
+        ({"json_arr": f"[{'0,' * 400_000}0]"}, 7, "has 2,800,007 JSON elements; the limit is 2,500,000"),
         ({"array": {"items": [{}] * 200_000}}, 2, "has 400,004 or more messages and list items; the limit is 301,000"),
     ],
     ids=["bytes", "JSON", "items"],
@@ -118,7 +120,7 @@ def test_small_requests_are_not_walked(monkeypatch):
 @pytest.mark.parametrize(
     ("result", "cause"),
     [
-        ({"output": {"str": "x" * 2_000_000}}, "the ReportTaskRun has 2,000,0"),
+        ({"output": {"str": "x" * 11_000_000}}, "the ReportTaskRun has 11,000,0"),
         ({"error": {"classes": ["x"] * 1_001}}, "LHTaskError.classes has 1,001 items"),
     ],
     ids=["bytes", "items"],
@@ -134,7 +136,7 @@ def test_a_report_beyond_a_limit_becomes_the_report_of_that_failure(result, caus
 
 @pytest.mark.parametrize("status", [TASK_RUNNING, TASK_PENDING])
 def test_a_heartbeat_or_a_returned_attempt_beyond_a_limit_keeps_its_meaning(status):
-    assert read(ReportTaskRun(status=status, log_output={"str": "x" * 2_000_000})) == ReportTaskRun(status=status)
+    assert read(ReportTaskRun(status=status, log_output={"str": "x" * 11_000_000})) == ReportTaskRun(status=status)
 
 
 def test_a_report_for_an_id_that_cannot_be_stored_is_refused():

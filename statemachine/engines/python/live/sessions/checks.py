@@ -12,6 +12,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.codec.checks import UNMASKED, ValueCheck, is_kept_by_float, pointer
 from konik.statemachine.programs.codec.screens import Screens
 from konik.statemachine.programs.codec.verdicts import Sender
@@ -89,8 +90,7 @@ def of_masks(context: Context, plan: Plan, described: Json, value: VariableValue
     if not has_asterisks(value) or not version.ECHOED_MASKS.is_active(context.txn):
         return {}
     programs = plan.programs.checking
-    session = Session(programs.module, GivenInputs(context, {}))
-    session.meter.refill(fuel_for(context, value))
+    session = checking_session(context, plan, programs, fuel_for(context, value))
     check = ValueCheck(session.meter, programs.notes, False, hides_keys=True, rounded=(), refuses_masks=True)
     session.call(check.run, programs.module.definitions.codec.link(described), value, note)
     context.fuel += session.meter.used
@@ -120,6 +120,14 @@ def of_value(
     """Like `of_answer`, for a query with plain JSON."""
     fuel = _shared_fuel(context)
     return _run(context, plan, described, value, note, rounded, fuel, True, sender=Sender.PLAIN_JSON).wrong
+
+
+def checking_session(context: Context, plan: Plan, programs: Programs, fuel: int) -> Session:
+    """A job's types are in a fixed language version, whose limits are not those of the job."""
+    session = Session(programs.module, GivenInputs(context, {}))
+    session.meter.capacity = plan.capacity
+    session.meter.refill(fuel)
+    return session
 
 
 def fuel_for(context: Context, value: VariableValue, is_strict: bool = True) -> int:
@@ -154,8 +162,7 @@ def _run(
     sender: Sender | None = None,
 ) -> ValueCheck:
     programs = plan.programs.checking if version.CHECKED_JOBS.is_active(context.txn) else plan.programs.typed
-    session = Session(programs.module, GivenInputs(context, {}))
-    session.meter.refill(fuel)
+    session = checking_session(context, plan, programs, fuel)
     hides_keys |= programs.has_masks
     if is_strict and version.CLASS_VERDICTS.is_active(context.txn):
         sender = sender or Sender.ANY

@@ -17,11 +17,10 @@ from konik.api.programs.notes import UNREAD
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions import checks
-from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec.foreign import Completion
 from konik.statemachine.programs.errors import Error
-from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.programs.values.classes import ExceptionClass
 from konik.statemachine.runs import failures, wf_runs
 
@@ -38,12 +37,12 @@ def complete(context: Context, plan: Plan, task_run: TaskRun, sent: VariableValu
         declared, output = programs.declared_content(cls, declared.task.is_strict), attempt.exception.content
     if declared is None or not declared.needs_check(output):
         return {}
-    is_strict, session = declared.task.is_strict, Session(programs.module, GivenInputs(context, {}))
+    is_strict = declared.task.is_strict
     hides_keys = programs.has_masks or cls is not None  # The WfSpec does not show the mask of an error's class.
     unread = programs.notes.on_value(UNREAD, task_run.task_def_id.name).parts
     if not version.UNREAD_KEYS.is_active(context.txn):
         unread = {}
-    session.meter.refill(checks.fuel_for(context, output, is_strict))
+    session = checks.checking_session(context, plan, programs, checks.fuel_for(context, output, is_strict))
     completion = Completion(session.meter, is_strict, hides_keys, unread)
     try:
         completed = session.call(completion.of_value, declared.type, output, sent)

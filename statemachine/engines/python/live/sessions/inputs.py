@@ -14,7 +14,7 @@ from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.errors import Raised
-from konik.statemachine.programs.meter import LimitExceeded, Meter, capacity_of
+from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.programs.runtime import Definitions
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
@@ -53,7 +53,7 @@ def check(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> N
     variables.require_parameters(context, plan, given)
     module = plan.programs.module
     for value in given.values():
-        if (share := value.ByteSize() / capacity_of(module.definitions.language).value_bytes) > 0.5:
+        if (share := value.ByteSize() / plan.capacity.value_bytes) > 0.5:
             context.plans.near_limits.note(context.tenant, plan.spec.id.name, "value_size", share, context.now_ms)
     if not version.CHECKED_INPUTS.is_in(module.definitions.language):
         return  # A stored workflow may catch that error, or never use the input.

@@ -10,6 +10,7 @@ from itertools import pairwise
 from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
@@ -31,11 +32,11 @@ def keep_first_input(run: Run, variable: Variable) -> None:
         run.context.save(KEPT_VALUES, key, KeptValue(value=variable.value, masked=variable.masked))
 
 
-def keep_child_result(at: At, main: ThreadRun) -> None:
-    """Copies the result of an awaited child workflow from its thread 0, because the child can be deleted earlier."""
+def keep_child_result(at: At, result: VariableValue, *, is_masked: bool) -> None:
+    """Copies the result of an awaited child workflow, because the child can be deleted earlier."""
     run, id = at.run, at.node_run.id
     if version.RETRACEABLE_HISTORY.is_active(run.context.txn):
-        kept = KeptValue(value=main.output, masked=main.output_masked)
+        kept = KeptValue(value=result, masked=is_masked)
         run.context.save(KEPT_VALUES, run.prefix + child_result_part(id.thread_run_number, id.position), kept)
 
 

@@ -87,8 +87,9 @@ def _has_completed(at: At) -> bool:
 
 
 def _result(at: At) -> VariableValue | None:
-    recording.keep_child_result(at, at.work)
-    return WAIT_FOR_CHILD_WF_NODE.output(at)
+    result = WAIT_FOR_CHILD_WF_NODE.output(at)
+    recording.keep_child_result(at, result or VariableValue(), is_masked=at.work.threads[0].output_masked)
+    return result
 
 
 def _abort(at: At) -> bool:

@@ -22,6 +22,9 @@ def _send(at: At) -> None:
     masks.require_unmasked(at.run, "send an event")
     sent = SentEvent(receipt=EventReceipt(sender=at.node_run.id, incarnation=at.run.wf_run.incarnation))
     definition, content = node.external_event_def_id, value_of(at, node.content)
+    if (size := content.ByteSize()) > (most := limits.VALUE_BYTES_MAX) and at.run.plan.has_large_values:
+        text = f"the event {definition.name} has {size:,} bytes, and the limit is {most:,}. {limits.USE_STORED}"
+        raise NodeFailed(failures.limit_exceeded(text))
     if node.HasField("correlation_key"):
         key = sending.correlation_key = _recipient(at, node.correlation_key, "the key of an event")
         sent.to_key.CopyFrom(PutCorrelatedEventRequest(key=key, external_event_def_id=definition, content=content))

@@ -5,13 +5,13 @@ from contextlib import suppress
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD
 from konik.api.programs.steps.kinds import Kind
-from konik.statemachine import limits, version
+from konik.statemachine import version
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding
 from konik.statemachine.engines.python.live.scheduling import size_limits
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import restarts
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, outputs
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
@@ -72,8 +72,7 @@ def _store_result(at: At) -> None:
         output = value_of(at, content)
         if output.HasField("struct") and version.MASKED_RESULT_FIELDS.is_active(at.run.context.txn):
             flag_masked_fields(output, at.run.context)
-        at.run.require_capacity(output.ByteSize() + limits.THREAD_MARGIN_BYTES * (at.thread.number != 0))
-        at.thread.output.CopyFrom(output)
+        outputs.store(at.run, at.thread, output)
         at.thread.output_masked = at.run.masks(content)
 
 

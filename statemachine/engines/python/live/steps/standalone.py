@@ -18,6 +18,7 @@ from konik.statemachine.limits.names import TASK_OPTIONS
 from konik.statemachine.plan.compiled import Plan, fresh_task_run
 from konik.statemachine.plan.standalone import call_of, options_in, with_options
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs import outputs
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.standalone import newer_call, options_of
 from konik.statemachine.storage.tables import (
@@ -82,8 +83,7 @@ def _omitted(at: At, options: TaskOptions | None) -> list[int]:
 
 def keep_result(at: At, result: VariableValue, *, is_masked: bool) -> None:
     """No code of a workflow has chosen to publish the result, so it is masked whenever the TaskRun's is."""
-    at.run.require_capacity(result.ByteSize())
-    at.thread.output.CopyFrom(result)
+    outputs.store(at.run, at.thread, result)
     at.thread.output_masked = is_masked and not is_null(result)
 
 

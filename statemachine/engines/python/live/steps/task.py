@@ -146,6 +146,8 @@ def _failure(at: At, task: Task) -> Failure:
     if status == TASK_TIMEOUT:
         return failures.task_timeout(task.task_def, is_lost=task.attempt.is_lost)
     raised, error = task.attempt.exception, task.attempt.error
+    if error.is_too_large and failures.holds_at_limits(plan):
+        return failures.limit_exceeded(f"task {task.task_def}: {error.message}")
     reported = raised if status == TASK_EXCEPTION else error
     classes = failures.reported_classes(plan, reported.classes, reported.origins)
     if status == TASK_EXCEPTION:

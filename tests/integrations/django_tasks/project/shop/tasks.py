@@ -65,7 +65,7 @@ def fail(how):
         case "result":
             return {1}
         case "size":
-            return "x" * 2_000_000
+            return "x" * 9_000_000
         case "long":
             task_context().log("x" * 20_000)
             raise KeyError("y" * 20_000)
