@@ -170,6 +170,10 @@ class Plans:
         self.paused = {key: each for key, each in self.paused.items() if each is not work}
         work.close()
 
+    def drop_all(self) -> None:
+        while self.paused:
+            self.paused.popitem()[1].close()
+
     def routing(self, state: Readable) -> Routing:
         """Returns the routing table. It is cached like a definition, so one partition never pays for a lookup."""
         known: Routing | None = self.get(routing.TABLE_KEY)

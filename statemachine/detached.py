@@ -138,7 +138,7 @@ def command[T](context: Context, purpose: bytes, position: bytes | None, work: C
     `purpose` must be the same only for the same work. `position` changes with what the work reads, or is None if that
     can change at any time. Such work could start over in every slice, so it gets one slice of any length instead.
     """
-    fuel = limits.FUEL_PER_RETRACED_SLICE
+    fuel = limits.FUEL_PER_DETACHED_SLICE
     context.flush()
     stored = context.txn.get(_KEY)
     record = DetachedWork.FromString(stored or b"")
@@ -195,7 +195,7 @@ def query[T](reader: Reader, home: bytes, purpose: bytes, given: object, work: C
         paused = None
     current = paused or _Query(reader, home, work, given)
     current.source.view = reader.txn
-    result: T | None = current.resume(reader, current.spent + limits.FUEL_PER_RETRACED_SLICE)
+    result: T | None = current.resume(reader, current.spent + limits.FUEL_PER_DETACHED_SLICE)
     if result is not None:
         current.close()
         return result

@@ -8,6 +8,7 @@ order, and `execution/` runs them.
 """
 
 import operator
+import weakref
 from collections import Counter
 from collections.abc import Callable, Iterator
 
@@ -82,6 +83,7 @@ class Machine:
         version.check(version.active(view), release.known, "the state")
         self._split = SplitViews(view)
         self._transactions = Transactions(self._split.current, report, fatal, release)
+        weakref.finalize(self, self._transactions.plans.drop_all)
         self.changes = Counter[str]()
         """Status changes of WfRuns, TaskRuns and attempts since this process started.
 
@@ -224,6 +226,7 @@ class Machine:
         """Drops caches after a snapshot has replaced the state. Raises UnknownVersion if it needs a later release."""
         version.check(self.version, self._transactions.release.known, "the state that was received")
         self._transactions.plans.clear()
+        self._transactions.plans.drop_all()
         self._split = SplitViews(self._split.stored)
         self._transactions.view = self._split.current
         self._deliveries.may_have_deferred = True

@@ -363,8 +363,6 @@ COMPUTATION_LEVELS = (2_000_000, 10_000_000)
 FUEL_KEPT_MAX = 1_000_000
 """A computation that is stopped keeps the writes of this much fuel. It must be well within the first level."""
 
-DETACHED_MS_MAX = 10_000
-"""How long an unfinished retracing of one step waits for its caller's next request."""
 
 FUEL_PER_INPUT_CHECK = 30_000
 """For decoding the inputs of a start before it is accepted. The run checks those that need more."""
@@ -460,6 +458,12 @@ COMPENSATIONS_LISTED_MAX = 50
 
 FUEL_PER_RETRACED_SLICE = 50_000
 """What one command or query spends on retracing a run, before it leaves the rest to the next one."""
+
+FUEL_PER_DETACHED_SLICE = 50_000
+"""The same within the code between two steps. See `detached.py`."""
+
+DETACHED_MS_MAX = 10_000
+"""How long such a retracing waits for its caller's next request."""
 
 JOB_SLICES_PER_SLICE = 4
 """A bulk job divides the fuel of a slice by this number, because other callers wait for each of its slices."""

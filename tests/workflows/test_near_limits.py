@@ -8,7 +8,9 @@ import pytest
 
 from konik.sdk import task, workflow
 from konik.statemachine.limits.near_limits import KEPT_MS, SERIES_MAX, NearLimits
+from konik.statemachine.programs import meter
 from konik.testing import Cluster
+from tests.capacities import limit_fuel
 
 
 @dataclass
@@ -98,19 +100,27 @@ def shares(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("flow", [ordered, report, skipping, distinct, grouped], ids=lambda flow: flow.name)
-def test_8000_records_fit_and_show_in_the_metric(flow):
-    cluster = Cluster(flow)
-    assert cluster.start(flow, 8000).result == 8000
-    assert 0.5 < shares(cluster)["default", flow.name, "fuel"] < 1
+def test_8000_records_need_less_than_a_million_units(monkeypatch, flow):
+    limit_fuel(monkeypatch, 1_000_000)
+    assert Cluster(flow).start(flow, 8000).result == 8000
+
+
+def test_code_that_needs_more_than_half_of_its_fuel_shows_in_the_metric(monkeypatch):
+    limit_fuel(monkeypatch, 10_000)
+    cluster = Cluster(ordered)
+    size = next(size for size in range(10, 1000, 10) if cluster.start(ordered, size).result and shares(cluster))
+    assert size > 10 and 0.5 < shares(cluster)["default", "ordered", "fuel"] < 1
 
 
 @pytest.mark.slow
-def test_repeated_searches_among_2000_ids_fit():
+def test_repeated_searches_among_2000_ids_fit(monkeypatch):
+    limit_fuel(monkeypatch, 1_000_000)
     assert Cluster(searches).start(searches).result == [1000, 1000, 2000, 1000]
 
 
 @pytest.mark.parametrize("sizes", [(780_000, 0, 0), (0, 780_000, 0), (0, 0, 780_000), (500_000,) * 3])
-def test_a_value_of_more_than_half_the_limit_shows_in_the_metric(sizes):
+def test_a_value_of_more_than_half_the_limit_shows_in_the_metric(monkeypatch, sizes):
+    monkeypatch.setattr(meter, "LARGE", meter.SMALL)
     cluster = Cluster(passes)
     assert cluster.start(passes, "a" * sizes[0], *sizes[1:]).result is None
     expected = {("default", "passes", "value_size"): 0.75} if 0 in sizes else {}
@@ -119,9 +129,9 @@ def test_a_value_of_more_than_half_the_limit_shows_in_the_metric(sizes):
 
 def test_the_metric_keeps_the_peaks_of_the_latest_workflows_for_an_hour():
     near = NearLimits()
-    near.note("t", "w", "fuel", 900_000, 0)
-    near.note("t", "w", "fuel", 600_000, 1)
+    near.note("t", "w", "fuel", 0.9, 0)
+    near.note("t", "w", "fuel", 0.6, 1)
     assert (near.shares(KEPT_MS), near.shares(KEPT_MS + 1)) == ({("t", "w", "fuel"): 0.9}, {})
     for number in range(SERIES_MAX):
-        near.note("t", str(number), "fuel", 600_000, 2)
+        near.note("t", str(number), "fuel", 0.6, 2)
     assert list(near.shares(2).values()) == [0.6] * SERIES_MAX

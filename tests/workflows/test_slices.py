@@ -1,69 +1,55 @@
-"""A long computation runs in slices while tenants share a partition. Only its timing changes."""
+"""A long computation runs in slices. Only its timing changes."""
 
 import logging
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
-from random import Random
 
 import pytest
 
+from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.repairs_pb2 import RepairWfRunRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Aborted, Event, interrupt, sleep, task, workflow
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.limits import budget
-from konik.statemachine.machine import Machine
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import VARIABLES
 from konik.testing import Cluster, Run
-from konik.testing.engine import MemoryView
+from tests.capacities import limit_fuel
 from tests.samples import batches
 from tests.workflows.generated.comparison import difference
+from tests.workflows.replicas import forget, paused, replicate
 
-pytestmark = pytest.mark.slow
+SLICE = 3_000
 
 
 @pytest.fixture(autouse=True)
-def shared(monkeypatch):
+def short_slices(monkeypatch):
+    limit_fuel(monkeypatch)
+    for name in ("FUEL_PER_SLICE", "FUEL_PER_UNSHARED_SLICE", "FUEL_PER_BUSY_SLICE_MAX", "FUEL_PER_IDLE_SLICE"):
+        monkeypatch.setattr(limits, name, SLICE)
+
+
+@pytest.fixture
+def version_8(monkeypatch):
     monkeypatch.setattr(budget, "is_shared", lambda *given: True)
+    for change in ("COMPUTATION_QUEUE", "LARGE_RUNS"):
+        monkeypatch.setattr(version, change, version.Change(version.KNOWN + 1))
 
 
-def empty(machine):
-    while machine._transactions.plans.computations:
-        machine._transactions.plans.computations.popitem()[1].close()
-
-
-@pytest.mark.parametrize(
-    "seeds", [range(1, 3), pytest.param(range(3, 8), marks=pytest.mark.slow), *batches(3, 300)[1:]], ids=str
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("seeds", [range(1, 6), *batches(3, 300)[1:]], ids=str)
 def test_random_workflows_give_the_same_bytes_and_fuel_with_the_cache_on_off_and_emptied(seeds, monkeypatch):
-    """Two more replicas apply each entry. `difference` compares the outcome with Python's."""
-    apply, chance, kept = Machine.apply, Random(1), []
-
-    def outcome(machine, index, entry):
-        return list(apply(machine, index, entry)), machine._transactions.budget._total, machine.view.pairs
-
-    def apply_everywhere(machine, index, entry):
-        before = machine.view.snapshot()
-        kept.append(len(machine._transactions.plans.computations))
-        cached = outcome(machine, index, entry)
-        for replica, loss in zip(replicas, (1, 0.3), strict=True):
-            replica.view.restore(before)  # The test kit ends rests outside the log.
-            if chance.random() < loss:
-                empty(replica)
-            assert outcome(replica, index, entry) == cached
-        return cached[0]
-
-    monkeypatch.setattr(Machine, "apply", apply_everywhere)
+    """`difference` compares the outcome with Python's."""
+    kept = replicate(monkeypatch)
     for seed in seeds:
-        replicas = [Machine(MemoryView(), lambda index, command, error: None) for _ in range(2)]
-        monkeypatch.setattr(limits, "FUEL_PER_SLICE", 90 + seed % 4 * 50)
+        for name in ("FUEL_PER_SLICE", "FUEL_PER_UNSHARED_SLICE", "FUEL_PER_BUSY_SLICE_MAX"):
+            monkeypatch.setattr(limits, name, 90 + seed % 4 * 50)
         assert difference(seed) is None
     assert sum(kept) > 10 * len(seeds)
 
@@ -93,7 +79,7 @@ def timed(count: int) -> bool:
     return sum(each for each in range(count)) > 0 and started == datetime.now(UTC)
 
 
-COUNT = 20_000
+COUNT = 2_000
 TOTAL = sum(range(COUNT))
 
 
@@ -110,48 +96,74 @@ def next_entry(cluster):
 
 
 def paused_computations(cluster):
-    return [key for key in cluster.engine.view.pairs if key.endswith(wakeups.COMPUTING + keys.number(0))]
+    return [key for key in cluster.engine.view.pairs if key.startswith(keys.COMPUTATION)]
 
 
-@pytest.mark.no_oracle
-def test_no_entry_computes_much_more_than_a_slice_and_the_limit_stays_the_same(monkeypatch):
-    cluster, spent, spend = Cluster(spinning), [0], Meter.spend
+def kept(cluster):
+    return paused(cluster.engine.machine)
+
+
+def count_fuel(monkeypatch):
+    """Returns a list to whose last item all fuel is added."""
+    spent, spend = [0], Meter.spend
 
     def counted_spend(meter, cost):
         spent[-1] += cost
         spend(meter, cost)
 
     monkeypatch.setattr(Meter, "spend", counted_spend)
-    run = begin(cluster, spinning)
-    while run.status == "RUNNING":
+    return spent
+
+
+@pytest.mark.no_oracle
+@pytest.mark.parametrize("flow", [spinning, timed], ids=lambda flow: flow.name)
+def test_no_entry_computes_much_more_than_a_slice(monkeypatch, flow):
+    cluster, spent = Cluster(flow), count_fuel(monkeypatch)
+    run = begin(cluster, flow)
+    while paused_computations(cluster):
         spent.append(0)
         next_entry(cluster)
-    assert max(spent) < 2.1 * limits.FUEL_PER_SLICE and sorted(spent)[-2] < 1.1 * limits.FUEL_PER_SLICE
-    assert run.read().failure.classes[0] == "LimitExceeded"
-    assert not paused_computations(cluster) and not cluster.engine.machine._transactions.plans.computations
-    sliced = run.variables["count"]
-    cluster.skip(timedelta(minutes=1))  # The tenant rests after the last slice.
-    monkeypatch.setattr(budget, "is_shared", lambda *given: False)
-    assert begin(cluster, spinning, "alone").variables["count"] == sliced
+    assert len(spent) > 5 and max(spent) < 1.2 * SLICE and not kept(cluster)
+    assert run.is_held if flow is spinning else run.result is True
 
 
-def test_the_tenant_rests_after_the_last_slice_as_after_the_one_before():
-    cluster, rests_ms = Cluster(summing), []
-    begin(cluster, summing)
-    while paused_computations(cluster):
+def test_other_runs_of_the_tenant_do_not_wait_for_a_computation():
+    cluster = Cluster(spinning, timed)
+    begin(cluster, spinning)
+    next_entry(cluster)
+    request = timed.request(2)
+    assert cluster.engine.call("RunWf", request, WfRun).status == COMPLETED and paused_computations(cluster)
+
+
+def test_a_shorter_computation_overtakes_endless_ones_and_few_are_in_memory():
+    cluster = Cluster(spinning, timed)
+    loops = [begin(cluster, spinning, id) for id in "abcd"]
+    run = begin(cluster, timed)
+    while run.status == "RUNNING":
+        next_entry(cluster)
+        assert len(kept(cluster)) <= 1 + len(limits.COMPUTATION_LEVELS)
+    assert not any(each.is_held for each in loops)
+    cluster.skip(timedelta(minutes=1))
+    assert all(each.is_held for each in loops) and not kept(cluster)
+
+
+def test_the_queue_rests_while_callers_use_the_partition():
+    cluster, rests_ms = Cluster(spinning), []
+    begin(cluster, spinning)
+    for _ in range(2):
         next_entry(cluster)
         rests_ms.append(cluster.engine.next_due_ms() - cluster.engine.now_ms)
-    assert rests_ms[-1] >= rests_ms[-2] > 1
+        cluster.engine.now_ms += 2 * limits.BUSY_MS_MAX
+    assert rests_ms == [1 + SLICE // limits.COMPUTED_FUEL_PER_MS, 1]
 
 
-def test_a_tenant_finishes_one_computation_before_it_starts_the_next():
-    cluster = Cluster(summing)
-    runs = [begin(cluster, summing, id) for id in "abc"]
-    for _ in range(15):
+def test_a_replica_that_has_lost_a_computation_gives_it_the_same_time_and_can_retrace_it():
+    cluster = Cluster(timed)
+    run = begin(cluster, timed)
+    while paused_computations(cluster):
         next_entry(cluster)
-        assert len(paused_computations(cluster)) <= 1
-    cluster.skip(timedelta(minutes=1))
-    assert [run.result for run in runs] == [TOTAL] * 3
+        forget(cluster.engine.machine)
+    assert run.result is True and run.variables(at=1)["started"] == run.variables["started"]
 
 
 def test_a_computation_continues_on_another_os_thread():
@@ -169,10 +181,8 @@ def test_a_computation_starts_over_if_a_value_that_it_has_read_changes():
     cluster = Cluster(summing)
     run = begin(cluster, summing)
     next_entry(cluster)
-    (key,) = (key for key in cluster.engine.view.pairs if key.startswith(keys.WF_RUN) and b"factor" in key)
-    stored = VARIABLES.parse(cluster.engine.view.get(key))
-    stored.value.int = 2
-    cluster.engine.view.put(key, stored.SerializeToString())
+    assign = {"variables": {"factor": {"int": 2}}}
+    cluster.engine.call("RepairWfRun", RepairWfRunRequest(wf_run_id=run.id, action={"assign": assign}))
     cluster.skip(timedelta(minutes=1))
     assert run.result == 2 * TOTAL
 
@@ -185,11 +195,11 @@ def test_a_run_can_be_stopped_between_two_slices_and_leaves_nothing(method, kind
     cluster = Cluster(summing)
     run = begin(cluster, summing)
     next_entry(cluster)
-    assert paused_computations(cluster) and cluster.engine.machine._transactions.plans.computations
+    assert paused_computations(cluster) and kept(cluster)
     cluster.engine.call(method, kind(wf_run_id=run.id))
     cluster.skip(timedelta(minutes=1))
     assert run.status == status and cluster.calls == []
-    assert not paused_computations(cluster) and not cluster.engine.machine._transactions.plans.computations
+    assert not paused_computations(cluster) and not kept(cluster)
 
 
 nudged = Event("nudged", str)
@@ -257,7 +267,7 @@ def late_transfer(count: int) -> list[int]:
     return sums
 
 
-def test_the_rest_after_the_last_slice_does_not_stop_at_a_caught_failure():
+def test_a_failure_that_is_caught_after_the_last_slice_comes_before_a_handler():
     cluster = Cluster(late_transfer)
     run = begin(cluster, late_transfer)
     assert paused_computations(cluster)
@@ -268,36 +278,38 @@ def test_the_rest_after_the_last_slice_does_not_stop_at_a_caught_failure():
     assert run.result == [10]
 
 
-def test_interrupts_do_not_starve_a_computation():
+def test_interrupts_wait_for_the_end_of_a_computation():
     cluster = Cluster(transfer)
     run = begin(cluster, transfer)
     while not paused_computations(cluster):
         next_entry(cluster)
-    for _ in range(3):
+    nudges = 0
+    while paused_computations(cluster):
         nudge(cluster)
         next_entry(cluster)
-    assert run.variables["right"] == 5 and not paused_computations(cluster)
+        nudges += 1
+    cluster.skip(timedelta(minutes=1))
+    assert 3 < nudges < 30 and run.result == [10] * nudges
 
 
-def test_a_slice_counts_towards_the_fuel_of_its_entry():
-    cluster = Cluster(spinning)
-    begin(cluster, spinning)
-    assert cluster.engine.machine._transactions.budget._total >= limits.FUEL_PER_SLICE
+@pytest.mark.no_oracle
+def test_version_8_slices_through_the_backlog_until_the_clock_is_read(monkeypatch, version_8):
+    sizes = replicate(monkeypatch)
+    cluster = Cluster(summing, timed)
+    assert begin(cluster, timed, "timed").status == "COMPLETED"
+    run = begin(cluster, summing)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == TOTAL and sum(sizes) > 3 and not paused_computations(cluster) and not kept(cluster)
 
 
-def test_a_computation_that_has_read_the_clock_finishes_in_its_entry():
-    assert begin(Cluster(timed), timed).status == "COMPLETED"
-
-
-def test_version_2_computes_in_one_entry(monkeypatch):
+def test_version_2_computes_in_one_entry(monkeypatch, version_8):
     monkeypatch.setattr(version, "SLICED_PROGRAMS", version.Change(version.KNOWN + 1))
-    assert begin(cluster := Cluster(spinning), spinning).variables["count"] > 2 * COUNT
-    assert not paused_computations(cluster)
+    assert begin(Cluster(late_transfer), late_transfer).variables["right"] == 5
 
 
-@pytest.mark.parametrize("is_shared", [False, True])
-def test_code_that_exceeds_the_share_and_then_catches_a_failure_finishes_before_a_handler(is_shared, monkeypatch):
-    monkeypatch.setattr(budget, "is_shared", lambda *given: is_shared)
+@pytest.mark.parametrize("first_slice", [SLICE, 100 * SLICE])
+def test_code_that_exceeds_the_share_and_then_catches_a_failure_finishes_before_a_handler(first_slice, monkeypatch):
+    monkeypatch.setattr(limits, "FUEL_PER_UNSHARED_SLICE", first_slice)
     monkeypatch.setattr(limits, "FUEL_PER_SHARE", 5_000)
     cluster = Cluster(late_transfer)
     run = begin(cluster, late_transfer)
@@ -340,9 +352,7 @@ def test_a_pause_between_two_slices_changes_only_the_timing():
     next_entry(cluster)
     cluster.pause(run)
     cluster.skip(timedelta(minutes=1))
-    assert (
-        run.status == "HALTED" and cluster.calls == [] and not cluster.engine.machine._transactions.plans.computations
-    )
+    assert run.status == "HALTED" and cluster.calls == [] and not kept(cluster)
     cluster.resume(run)
     cluster.skip(timedelta(minutes=1))
     assert run.result == TOTAL and not paused_computations(cluster)
@@ -356,4 +366,4 @@ def test_a_run_that_is_deleted_between_two_slices_passes_nothing_to_the_next_wit
     run = begin(cluster, summing, factor=2)
     cluster.skip(timedelta(minutes=1))
     assert run.result == 2 * TOTAL
-    assert not paused_computations(cluster) and not cluster.engine.machine._transactions.plans.computations
+    assert not paused_computations(cluster) and not kept(cluster)

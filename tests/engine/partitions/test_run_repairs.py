@@ -137,3 +137,21 @@ def test_a_rewind_continues_after_a_split(cluster, monkeypatch, is_compensating)
         assert listed(each) == [] and each.poll("release") is None
         workspaces = tuple(keys.wf_run("default", WfRunId(id=id)) + keys.PART_WORKSPACE for id in IDS)
         assert not any(key.startswith(workspaces) for key in each.view.pairs)
+
+
+@workflow(name="wf")
+def summing(seats: int) -> int:
+    return sum(each for each in range(seats))
+
+
+def test_queued_computations_continue_in_both_halves():
+    cluster = Partitioned(1)
+    deploy(cluster, summing)
+    for id in IDS:
+        call(cluster, "RunWf", RunWfRequest(wf_spec_name="wf", id=id, variables={"seats": to_value(10_000)}))
+    assert not results(cluster)
+    split(cluster)
+    while len(results(cluster)) < len(IDS):
+        assert cluster.partitions[0].now_ms < runs(cluster)[0].start_time.ToMilliseconds() + 600_000
+        cluster.wait(1)
+    assert results(cluster) == [sum(range(10_000))] * len(IDS)

@@ -9,6 +9,7 @@ from konik.cluster.applier import SLICE_SECONDS, SMALL_ENTRY_COMMANDS_MAX, Appli
 from konik.cluster.histogram import distribution
 from konik.cluster.raft.messages import Entry
 from konik.statemachine.entry import Batch, Command, CommandId, TransactionOutput, ok
+from konik.statemachine.yielding import yield_point
 from tests.unit.cluster.hand_clock import HandClock
 
 
@@ -23,6 +24,9 @@ class SlowMachine:
         self.time_ms = 1
         self.internal_errors = 0
         self.defect_at: int | None = None
+        self.portions = 0
+        """The yield points of each command."""
+        self.can_suspend = True
 
     def replaced(self) -> None:
         self.applied.clear()
@@ -35,6 +39,9 @@ class SlowMachine:
             if index == self.fails_at:
                 raise OSError("the disk is gone")
             self.clock.now += self.cost
+            for _ in range(self.portions):
+                self.clock.now += SLICE_SECONDS
+                yield_point()
             self.applied.append(command.id.number)
             self.internal_errors += command.id.number == self.defect_at
             yield TransactionOutput(command.id, ok(), ())
@@ -82,6 +89,24 @@ def test_a_long_entry_is_applied_in_slices_and_counts_only_when_it_is_done(world
     assert world.machine.applied == [0, 1] and world.applier.applied == 0 and world.entries == []
     clock.advance(1.0)
     assert world.machine.applied == [0, 1, 2, 3, 4, 5] and world.applier.applied == 1 and world.entries == [1]
+
+
+@pytest.mark.parametrize("can_suspend", [True, False])
+def test_a_long_transaction_is_suspended_where_the_machine_allows_it(world, clock, can_suspend):
+    world.machine.portions, world.machine.can_suspend = 3, can_suspend
+    world.applier.feed([entry(1, 7), entry(2, 8)])
+    assert world.machine.applied == ([] if can_suspend else [7]) and not world.applier.is_between_entries
+    clock.advance(1.0)
+    assert world.machine.applied == [7, 8] and world.entries == [1, 2]
+
+
+def test_a_snapshot_ends_a_suspended_transaction(world, clock):
+    world.machine.portions = 3
+    world.applier.feed([entry(1, 7)])
+    world.applier.installed(5, 1)
+    world.applier.feed([entry(6, 8)])
+    clock.advance(1.0)
+    assert world.machine.applied == [8] and world.entries == [6] and not world.errors
 
 
 def test_the_entry_that_writes_the_initial_state_is_applied_in_one_slice(world: World) -> None:

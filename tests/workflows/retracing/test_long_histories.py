@@ -6,6 +6,7 @@ from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import parallel
 from konik.statemachine import limits
+from konik.statemachine.moves.retrace.tracing import history
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from tests.samples import sample
@@ -43,7 +44,7 @@ def test_a_long_history_is_retraced_in_slices(one_record_per_slice):
 
 
 def test_a_run_beyond_the_limits_stays(monkeypatch):
-    monkeypatch.setattr(limits, "HEAP_BYTES_RETRACED_MAX", 50)
+    monkeypatch.setattr(history, "HEAP_BYTES_MAX", 25)
     cluster, run = started(summing(1))
     deploy(cluster, summing(2))
     assert (run.migrate().moved, findings(run.migrate())) == (0, ["unchecked"])
