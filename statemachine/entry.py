@@ -39,6 +39,7 @@ class Delivery(NamedTuple):
     backoff_ms: int = 0
     """See `ScheduledTask.backoff_ms`."""
     keeps_classes: bool = False
+    wants_plain_result: bool = False
     excluded: bytes = b""
     """The `SharedPoll.excluded` of the ticket. The node that holds the stream fills it in."""
     public_url: str = ""
@@ -68,6 +69,8 @@ class Delivery(NamedTuple):
         task.source.CopyFrom(task_run.source)
         task.total_observed_checkpoints = task_run.total_checkpoints
         task.keeps_classes = self.keeps_classes
+        if self.wants_plain_result:
+            task.wants_plain_result = True
         if self.secret is not None:
             plain = signatures.of_task_run(self.secret, self.key, task_run)
             task.signature = signatures.with_attempt(plain, self.attempt_number) if self.signs_attempt else plain

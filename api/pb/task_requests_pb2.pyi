@@ -124,7 +124,7 @@ class PutCheckpointResponse(_message.Message):
     def __init__(self, flow_control_continue_type: _Optional[_Union[PutCheckpointResponse.FlowControlContinue, str]] = ..., created_checkpoint: _Optional[_Union[_task_run_pb2.Checkpoint, _Mapping]] = ...) -> None: ...
 
 class ScheduledTask(_message.Message):
-    __slots__ = ("task_run_id", "task_def_id", "attempt_number", "variables", "created_at", "source", "total_observed_checkpoints", "signature", "is_limited", "call_permits", "retries_left", "has_retries", "non_retryable", "retry_on", "has_expired", "is_supervised", "assigned_ms", "named_classes", "expires_in_ms", "backoff_ms", "keeps_classes")
+    __slots__ = ("task_run_id", "task_def_id", "attempt_number", "variables", "created_at", "source", "total_observed_checkpoints", "signature", "is_limited", "call_permits", "retries_left", "has_retries", "non_retryable", "retry_on", "has_expired", "is_supervised", "assigned_ms", "named_classes", "expires_in_ms", "backoff_ms", "keeps_classes", "wants_plain_result")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
@@ -146,6 +146,7 @@ class ScheduledTask(_message.Message):
     EXPIRES_IN_MS_FIELD_NUMBER: _ClassVar[int]
     BACKOFF_MS_FIELD_NUMBER: _ClassVar[int]
     KEEPS_CLASSES_FIELD_NUMBER: _ClassVar[int]
+    WANTS_PLAIN_RESULT_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
     attempt_number: int
@@ -167,7 +168,8 @@ class ScheduledTask(_message.Message):
     expires_in_ms: int
     backoff_ms: int
     keeps_classes: bool
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ..., is_limited: _Optional[bool] = ..., call_permits: _Optional[int] = ..., retries_left: _Optional[int] = ..., has_retries: _Optional[bool] = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., has_expired: _Optional[bool] = ..., is_supervised: _Optional[bool] = ..., assigned_ms: _Optional[int] = ..., named_classes: _Optional[_Union[NamedClasses, _Mapping]] = ..., expires_in_ms: _Optional[int] = ..., backoff_ms: _Optional[int] = ..., keeps_classes: _Optional[bool] = ...) -> None: ...
+    wants_plain_result: bool
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ..., is_limited: _Optional[bool] = ..., call_permits: _Optional[int] = ..., retries_left: _Optional[int] = ..., has_retries: _Optional[bool] = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., has_expired: _Optional[bool] = ..., is_supervised: _Optional[bool] = ..., assigned_ms: _Optional[int] = ..., named_classes: _Optional[_Union[NamedClasses, _Mapping]] = ..., expires_in_ms: _Optional[int] = ..., backoff_ms: _Optional[int] = ..., keeps_classes: _Optional[bool] = ..., wants_plain_result: _Optional[bool] = ...) -> None: ...
 
 class NamedClasses(_message.Message):
     __slots__ = ("names", "paths", "namesakes")

@@ -37,6 +37,7 @@ from konik.sdk.names import TASK_PREFIX
 from konik.sdk.values import losses
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.tags import KEEPS_CLASSES
+from konik.sdk.values.markers import Marking, marking_of, without_stored
 from konik.sdk.values.sealing import has_secret, note_secret, watching_secrets
 
 LOG_CHARACTERS_MAX = 30_000
@@ -178,7 +179,7 @@ async def run(
             for check in context._result_checks:  # pyright: ignore[reportPrivateUsage]
                 check()
             stage = RESULT
-            report = await converted(partial(_success, task, result, scheduled.keeps_classes))
+            report = await converted(partial(_success, task, result, scheduled))
             stage = FUNCTION
             return report
         except BaseException as error:
@@ -233,14 +234,17 @@ def _with_attempt_id(report: ReportTaskRun, attempt: ScheduledTask | ReportTaskR
     return report
 
 
-def _success(task: Runnable, result: object, keeps_classes: bool) -> ReportTaskRun:
+def _success(task: Runnable, result: object, scheduled: ScheduledTask) -> ReportTaskRun:
     if inspect.iscoroutine(result):
         result.close()
         raise ValueConversionError(f"{task.name} returned a coroutine that is never awaited; write `async def`")
-    with setting(KEEPS_CLASSES, keeps_classes):
-        report = reports.success(result, task.returns)
-    if keeps_classes:
-        losses.require_kept(result, task.returns, f"the result of the task {task.name}")
+    declared = task.returns
+    if scheduled.wants_plain_result and marking_of(declared) is Marking.STORED:
+        declared = without_stored(declared)
+    with setting(KEEPS_CLASSES, scheduled.keeps_classes):
+        report = reports.success(result, declared)
+    if scheduled.keeps_classes:
+        losses.require_kept(result, declared, f"the result of the task {task.name}")
     return report
 
 

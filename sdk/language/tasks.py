@@ -37,7 +37,9 @@ from konik.sdk.released_bytecode import names_in
 from konik.sdk.values import rules
 from konik.sdk.values.annotations import remarks
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.envelopes import is_envelope
 from konik.sdk.values.losses import losses_in
+from konik.sdk.values.markers import Marking, marking_of, without_stored
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.schema import (
     UnresolvedAnnotation,
@@ -364,8 +366,11 @@ class Task(Generic[Function]):  # noqa: UP046
             with suppress(KonikError):  # The conversion gives each job its own copy, of the declared type.
                 return from_value(to_value(parameter.default, parameter.annotation), parameter.annotation)
             return parameter.default
+        declared = parameter.annotation
+        if marking_of(declared) is Marking.STORED and not is_envelope(variable.value):
+            declared = without_stored(declared)  # The caller's code is older than the marker.
         try:
-            return drawn_defaults.read(variable.value, parameter.annotation)
+            return drawn_defaults.read(variable.value, declared)
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}({parameter.name}): {error}") from error
 

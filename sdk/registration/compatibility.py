@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from konik.sdk.registration.overlaps import TEXT, Overlaps, carrier_of
 from konik.sdk.registration.signatures import Signature, comparable
+from konik.sdk.values.markers import Marking
 from konik.sdk.values.type_tree import (
     UNKNOWN,
     UTF8_BYTES,
@@ -38,6 +39,7 @@ from konik.sdk.values.type_tree import (
     members_of,
     parts_of,
     type_text,
+    without_none,
 )
 
 _LOWER_BOUNDS: Final = ("gt", "ge", "min_length")
@@ -99,6 +101,32 @@ def problems(old: Signature, new: Signature, *, is_previous: bool = True) -> lis
     old, new = comparable(old, new)
     found = [*_parameter_problems(old, new), *_result_problems(old, new)]
     return [each for each in found if is_previous or not each.is_guess]
+
+
+def as_served(called: Signature, new: Signature) -> Signature:
+    """Returns the signature with which the workers of `new` serve earlier calls.
+
+    A parameter or a result that has become `Stored` as a whole stays plain for those calls.
+    """
+    parameters = [
+        replace(parameter, type=_as_called(earlier.type, parameter.type))
+        for earlier, parameter in zip(called.parameters, new.parameters, strict=False)
+    ]
+    return replace(
+        new,
+        parameters=parameters + new.parameters[len(parameters) :],
+        result=_as_called(called.result, new.result),
+        detailed=new.detailed and as_served(called, new.detailed),
+    )
+
+
+def _as_called(called: Type, new: Type) -> Type:
+    marked = without_none(new)
+    if not isinstance(marked, Marked) or marked.marking is not Marking.STORED:
+        return new
+    if called == UNKNOWN or any(isinstance(member, Marked) for member in members_of(called)):
+        return new
+    return marked.content if marked is new else UnionOf((*members_of(marked.content), "none"))
 
 
 def fits(old: Signature, new: Signature) -> bool:

@@ -26,7 +26,7 @@ from konik.sdk.errors import InvalidArgument, NotFound
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import specs
-from konik.sdk.registration.compatibility import Problem, backward, call_problems, forward
+from konik.sdk.registration.compatibility import Problem, as_served, backward, call_problems, forward
 from konik.sdk.registration.contracts import Contract, called_signatures, child_calls
 from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature
@@ -119,7 +119,7 @@ class _Change:
         self._calls = {
             name: signature
             for name, signature in signatures.items()
-            if name in called and call_problems(called[name], signature)
+            if name in called and _call_problems(called[name], signature)
         }
         self._revisions: dict[str, int] = {}
 
@@ -176,7 +176,7 @@ class _Change:
             # A live run reads its inputs with its own code.
             yield from self._refusal(key, version.subject, found, is_stored=not version.is_idle and key[0] != "input")
         for name in (name for name in self._served_calls(version.spec) if name in called):
-            found = call_problems(called[name], self._calls[name])
+            found = _call_problems(called[name], self._calls[name])
             yield from self._refusal(("task", name), version.subject, found, is_stored=not version.is_idle)
         if is_own:
             yield from self._renames(version, theirs, shares_task)
@@ -298,6 +298,10 @@ class _Change:
 
 def _place(key: Key) -> str:
     return "its type" if key[0] in ("input", "result", "form", "reply") else "the type of its content"
+
+
+def _call_problems(called: Signature, new: Signature) -> list[Problem]:
+    return call_problems(called, as_served(called, new))
 
 
 def _both_ways(old: Described, new: Described, place: str) -> list[Problem]:

@@ -34,7 +34,7 @@ from konik.sdk.registration.signatures import Signature, comparable
 from konik.sdk.registration.specs import in_use, latest_version, live_runs, nodes_of, task_calls
 from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.resources.definitions import task_def_differences
-from konik.sdk.resources.machine_version import is_konik, require_types
+from konik.sdk.resources.machine_version import is_konik, is_upgrading, require_types
 from konik.sdk.resources.searches import every_page
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -131,7 +131,14 @@ async def register_task(
         elif change.is_refused and not force:
             raise change.error()
         request.follows_revision, request.is_forced = latest, bool(change.problems)
+        request.begins_stored_result = _begins_stored_result(stored, signature)
         request.signature = replace(signature, is_forced=request.is_forced).text()
+
+
+def _begins_stored_result(stored: TaskDef, signature: Signature) -> bool:
+    if not (text := _revisions(stored)[-1].signature):
+        return False
+    return compatibility.as_served(Signature.parse(text), signature).result != signature.result
 
 
 async def register_unless_stored(client: MetadataClient, task: Task[Any]) -> int:
@@ -244,9 +251,12 @@ async def _change(client: ApiClient, task: Task[Any], signature: Signature, stor
     revisions, problems, fits = _revisions(stored), list[Problem](), True
     for revision in reversed(revisions):
         old = Signature.parse(revision.signature) if revision.signature else None
-        found = compatibility.problems(old, signature, is_previous=revision is revisions[-1]) if old else []
-        on_the_wire = list(map(Problem, _type_problems(task, signature, revision)))
-        fits = not on_the_wire and not (old and found and not compatibility.fits(old, signature))
+        served = compatibility.as_served(old, signature) if old else signature
+        if served != signature and await is_upgrading(client):  # Its nodes would not ask for a plain result.
+            served = signature
+        found = compatibility.problems(old, served, is_previous=revision is revisions[-1]) if old else []
+        on_the_wire = list(map(Problem, _type_problems(task, signature, served, revision)))
+        fits = not on_the_wire and not (old and found and not compatibility.fits(old, served))
         problems = found or on_the_wire if not problems or not fits else problems
         if not fits or (old and old.is_forced):
             break
@@ -274,15 +284,18 @@ async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:
     return [each for each in found if each.is_silent]
 
 
-def _type_problems(task: Task[Any], signature: Signature, revision: TaskDefRevision) -> list[str]:
-    """Compares the VariableTypes, apart from the compatible changes: new optional inputs, and wider types."""
+def _type_problems(task: Task[Any], signature: Signature, served: Signature, revision: TaskDefRevision) -> list[str]:
+    """Compares the VariableTypes, apart from the compatible changes: new optional inputs, and wider types.
+
+    A type that differs in `served` has become `Stored`, and the signatures have decided about its content.
+    """
     local, count = task.definition(), len(revision.input_vars)
     if all(each.has_default for each in signature.parameters[count:]):
         del local.input_vars[count:]
-    for mine, theirs in zip(local.input_vars, revision.input_vars, strict=False):
-        if _takes(mine.type_def, theirs.type_def):
+    for at, (mine, theirs) in enumerate(zip(local.input_vars, revision.input_vars, strict=False)):
+        if _takes(mine.type_def, theirs.type_def) or served.parameters[at] != signature.parameters[at]:
             mine.type_def.CopyFrom(theirs.type_def)
-    if _takes(revision.return_type.return_type, local.return_type.return_type):
+    if _takes(revision.return_type.return_type, local.return_type.return_type) or served.result != signature.result:
         local.return_type.CopyFrom(revision.return_type)
     return _type_differences(local, revision)
 

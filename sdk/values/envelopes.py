@@ -28,6 +28,10 @@ def envelopes_in(value: VariableValue) -> Iterator[tuple[Marking, str]]:
             pending += document
 
 
+def is_envelope(value: VariableValue) -> bool:
+    return value.json_obj.startswith('{"$') and bool(marking_of_envelope(document_of(value)))
+
+
 def has_sealed(value: VariableValue) -> bool:
     return any(Marking.SEALED in marking for marking, _ in envelopes_in(value))
 

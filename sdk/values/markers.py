@@ -118,3 +118,15 @@ def marking_of(annotation: Any) -> Marking:
         return marking_in(annotation.__metadata__) or marking_of(annotation.__origin__)
     members = [each for each in typing.get_args(annotation) if each is not types.NoneType]
     return marking_of(members[0]) if is_union(annotation) and len(members) == 1 else Marking.PLAIN
+
+
+def without_stored(annotation: Any) -> Any:
+    """Removes the outermost `Stored` from an annotation whose `marking_of` is only that."""
+    annotation = resolved(annotation)
+    if typing.get_origin(annotation) is Annotated:
+        notes = [note for note in annotation.__metadata__ if not marking_in([note])]
+        content = annotation.__origin__
+        content = without_stored(content) if marking_of(content) else content
+        return Annotated[content, *notes] if notes else content
+    [present] = (member for member in typing.get_args(annotation) if member is not types.NoneType)
+    return without_stored(present) | None

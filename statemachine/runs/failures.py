@@ -220,8 +220,9 @@ def is_limit(failure: Failure) -> bool:
     return "LimitExceeded" in failure.classes
 
 
-def limit_exceeded(text: str) -> Failure:
-    return _make("VAR_ERROR", f"LimitExceeded: {text}", ("LimitExceeded", "BaseException"), text)
+def limit_exceeded(text: str, name: str = "VAR_ERROR") -> Failure:
+    """The default name blames the workflow's own code, so a rescue could not repeat a step."""
+    return _make(name, f"LimitExceeded: {text}", ("LimitExceeded", "BaseException"), text)
 
 
 def value_error(text: str) -> Failure:

@@ -178,7 +178,9 @@ class FirstAttempt(Struct, eq=False):
         secret = route.secret or signatures.secret(context.txn)
         classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
         details = secret, True, route.permits, True, classes, 0, queue.keeps_classes_of(context, route.plan, key)
-        context.effects.append(Delivery(node, nonce, stream, number, 0, task_run, key, *details))
+        context.effects.append(
+            Delivery(node, nonce, stream, number, 0, task_run, key, *details, route.wants_plain_result)
+        )
 
     def succeed(self, report: ReportTaskRun) -> VariableValue:
         """Ends the running attempt, and returns its result as it is stored."""

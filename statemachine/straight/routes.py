@@ -29,6 +29,7 @@ class CallRoute:
         if signatures is None:
             raise Declined("deleted definition")
         self.plan, self.task, self.queue, self.signature = plan, task, queue, signatures.of(revision)
+        self.wants_plain_result = signatures.wants_plain_result(revision)
         self.declared_result = plan.programs.typed.declared_result(task)
         self.secret = signing.secret(context.txn)
         """Signs the calls' tokens. It never changes once it is not empty."""

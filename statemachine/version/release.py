@@ -259,6 +259,7 @@ _ADDED_IN_9: Final = {
     "VariableValue": "omitted_bytes",
     "LHTaskError": "is_too_large",
     "Ticket": "reads_large_calls",
+    "PutTaskDefRequest": "begins_stored_result",
 }
 
 FIELDS: Final[Mapping[str, int]] = frozendict(

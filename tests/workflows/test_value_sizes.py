@@ -189,7 +189,7 @@ def test_a_worker_that_reads_4_mib_gets_the_next_call_instead(polls_first):
 
     def start(id, count):
         engine.call("RunWf", RunWfRequest(wf_spec_name="measures", id=id, variables={"count": to_value(count)}))
-        engine.wait(1)
+        engine.settle()
 
     run_blocking(cluster.client().put_task_def(measure.definition()))
     cluster.sync_client().deploy(measures)

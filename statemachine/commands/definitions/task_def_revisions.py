@@ -32,7 +32,9 @@ def _added(stored: TaskDef, request: PutTaskDefRequest) -> TaskDefRevision:
         raise already_exists(f"TaskDef [{request.name}] already exists with another signature (revision {latest}).")
     if latest >= limits.TASK_DEF_REVISIONS_MAX:
         raise failed_precondition(f"TaskDef {request.name} has reached {latest} revisions. Give the task a new name")
-    return stored.revisions.add(input_vars=request.input_vars, return_type=request.return_type)
+    added = stored.revisions.add(input_vars=request.input_vars, return_type=request.return_type)
+    added.begins_stored_result = request.begins_stored_result
+    return added
 
 
 def _has_same_types(first: TaskDefRevision, request: PutTaskDefRequest) -> bool:

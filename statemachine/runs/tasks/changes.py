@@ -1,13 +1,15 @@
 """Changes a TaskRun in place, for a repair. It keeps its id, its checkpoints and its place in line."""
 
+from functools import partial
 from typing import Final
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_TIMEOUT
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_SUCCESS, TASK_TIMEOUT
+from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
 from konik.statemachine.plan.task_options import POLICY
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, parking, queue, queue_pauses, retry_policy
+from konik.statemachine.runs.tasks import attempts, parking, queue, queue_pauses, retry_policy, revisions
 from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_RUNS
@@ -42,6 +44,23 @@ def apply(task: Task, wanted: TaskRun) -> None:
     if is_due:  # Only now does the retry have its new queue and limits.
         attempts.end_backoff(task)
     task.save()
+
+
+def expects_other_result(task: Task, call: TaskNode) -> bool:
+    """Returns whether the code of this node reads a `Stored` result, although the task has asked for a plain one."""
+    is_plain = partial(revisions.wants_plain_result, task.context, task.task_def)
+    is_later = call.task_def_id.name == task.task_def and call.task_def_revision > task.task_run.task_def_revision
+    return is_later and is_plain(task.task_run.task_def_revision) and not is_plain(call.task_def_revision)
+
+
+def expect_result_of(task: Task, call: TaskNode) -> None:
+    """Gives such a call the revision of the node, unless it is running. Those workers read its arguments too."""
+    if task.task_run.status not in (TASK_RUNNING, TASK_SUCCESS) and expects_other_result(task, call):
+        queued = queue.take_out(task) if task.task_run.status == TASK_SCHEDULED else None
+        task.task_run.task_def_revision = call.task_def_revision
+        if queued is not None:
+            queue.offer_at(task, queued)
+        task.save()
 
 
 def move(task: Task, to: str) -> None:

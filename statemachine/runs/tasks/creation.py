@@ -130,8 +130,8 @@ def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatur
             message = f"Failed calculating TaskRun Input Vars: Variable {name} invalid: {error}"
             raise NodeFailure("VAR_SUB_ERROR", message) from error
         if run.plan.has_large_values and (size := size + value.ByteSize()) > (most := limits.LARGE_VALUE_BYTES_MAX):
-            message = f"the arguments of {task_def.id.name} exceed the limit of {most:,} bytes. {limits.USE_STORED}"
-            raise size_refusal(run.context.txn, message)
+            message = f"the arguments of {task_def.id.name} exceed the limit of {most:,} bytes"
+            raise size_refusal(run.context.txn, f"{message}. Pass less in each call. {limits.USE_STORED}")
         filled = task_run.input_variables.add()
         filled.var_name = name
         filled.value.CopyFrom(value)

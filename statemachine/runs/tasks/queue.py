@@ -397,7 +397,8 @@ def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) 
     backoff_ms = retry_policy.backoff_ms(task, task.number) if task.task_run.expiry_ms else 0
     retries = version.SHARED_POLLS.is_in(active), retry_policy.class_names(task), backoff_ms
     keeps_classes = version.KEPT_CLASSES.is_in(active) and keeps_classes_of(task.context, task.plan, task.key)
-    details = secret, signs_attempt, permits, *retries, keeps_classes
+    is_plain = revisions.wants_plain_result(task.context, task.task_def, task.task_run.task_def_revision)
+    details = secret, signs_attempt, permits, *retries, keeps_classes, is_plain
     delivery = Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, *details)
     if task.is_reminder and task.task_run.source.user_task_trigger.HasField("guest_grant"):
         return delivery._replace(public_url=(txn.get(PUBLIC_URL_KEY) or b"").decode())

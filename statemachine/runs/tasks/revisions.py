@@ -56,13 +56,19 @@ class Signature:
 class Signatures:
     """Copies what every call reads of a TaskDef, because each read of a protobuf field makes a new object."""
 
-    __slots__ = ("first", "has_several", "id", "task_def", "_later")
+    __slots__ = ("first", "has_several", "id", "task_def", "_later", "_stored_from")
 
     def __init__(self, task_def: TaskDef) -> None:
         self.task_def, self.id = task_def, task_def.id
         self.first = Signature(task_def)
         self.has_several = len(task_def.revisions) > FIRST
         self._later: dict[int, Signature] = {}
+        numbers = (number for number, each in enumerate(task_def.revisions, FIRST) if each.begins_stored_result)
+        self._stored_from = max(numbers, default=FIRST)
+
+    def wants_plain_result(self, revision: int) -> bool:
+        """Whether a later revision has declared the result `Stored`."""
+        return (revision or FIRST) < self._stored_from
 
     def of(self, revision: int) -> Signature:
         """The TaskDef may have been replaced since the call, and lack its revision."""
@@ -82,6 +88,11 @@ def signatures(reader: Reader, name: str) -> Signatures | None:
     if known is None or known.task_def is not task_def:
         known = reader.plans.put(key + _SIGNATURES, Signatures(task_def))
     return known
+
+
+def wants_plain_result(reader: Reader, name: str, revision: int) -> bool:
+    """Like `Signatures.wants_plain_result`, for the TaskDef with this name."""
+    return (known := signatures(reader, name)) is not None and known.wants_plain_result(revision)
 
 
 def called(task_def: TaskDef, pinned: int, arguments: Sequence[VariableValue]) -> int:

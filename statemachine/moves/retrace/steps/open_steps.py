@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_SCHEDULED
+from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED, TASK_SUCCESS
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs.steps import fields
@@ -98,6 +98,8 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
     _require_blocks(old, request, earlier if step.traits.is_wait else (), place)
     _require_kept_locks(record, old, request, place)
     _require_grantable(record, old, request, place)
+    if step.kind == Kind.TASK:
+        _require_readable_result(record, step, place)
     if cursor.replaces:
         yield findings.replaced(record.plan, step)
     elif not OPTIONS.isdisjoint(changed):
@@ -110,6 +112,13 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
         new.run.context.fuel += request.ByteSize()
         if cursor.replaces and new.trace.ByteSize() > limits.HEAP_BYTES_RETRACED_MAX:
             raise Untraceable("it has too many open calls with large arguments that change", place)
+
+
+def _require_readable_result(record: PastStep, step: NodePlan, place: str) -> None:
+    call = task.task_of(record)
+    if call.task_run.status in (TASK_RUNNING, TASK_SUCCESS) and changes.expects_other_result(call, step.node.task):
+        text = f"its call of {call.task_def} returns a plain value, and the new code reads a Stored one"
+        raise Untraceable(f"{text}; let it finish on its own code, or rewind it to that step", place)
 
 
 def _effect_of_options(record: PastStep) -> str:

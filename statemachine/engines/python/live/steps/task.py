@@ -73,6 +73,7 @@ def adapt(at: At, task: Task, *, with_call: bool = False) -> None:
     creation.fill_route(at.run, wanted, node, scope)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     changes.apply(task, wanted)
+    changes.expect_result_of(task, node)
 
 
 def repeat_or_replace(at: At, earlier: TaskRun) -> None:
@@ -107,6 +108,7 @@ def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     if task.task_run.status != TASK_SUCCESS:
         renew_options(at.run, task)
+        changes.expect_result_of(task, at.plan.node.task)
         attempts.reopen(task)
     task.save()
 
@@ -147,7 +149,7 @@ def _failure(at: At, task: Task) -> Failure:
         return failures.task_timeout(task.task_def, is_lost=task.attempt.is_lost)
     raised, error = task.attempt.exception, task.attempt.error
     if error.is_too_large and failures.holds_at_limits(plan):
-        return failures.limit_exceeded(f"task {task.task_def}: {error.message}")
+        return failures.limit_exceeded(f"task {task.task_def}: {error.message}", _NAMES.get(status, "TASK_FAILURE"))
     reported = raised if status == TASK_EXCEPTION else error
     classes = failures.reported_classes(plan, reported.classes, reported.origins)
     if status == TASK_EXCEPTION:
