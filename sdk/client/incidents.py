@@ -80,8 +80,8 @@ class CountedIncident(Incident):
 class Resolution:
     """The progress of a bulk job that acts on the runs of an incident, or on the calls of a queue.
 
-    Of the `total` runs, the action has `succeeded` for some and was `refused` by others. The rest had left the incident
-    before their turn, or are still to come. `refusals` maps the ids of the first ten refused runs to the reasons.
+    Of the `total` runs, the action has `succeeded` for some and was `refused` by others. It has `skipped` those that
+    had left the incident before their turn. `refusals` maps the ids of the first ten refused runs to the reasons.
     A dry run has only the `total`, and an empty `job_id`. An action that needed no job has no id either.
     """
 
@@ -91,6 +91,7 @@ class Resolution:
     succeeded: int
     refused: int
     refusals: Mapping[str, str]
+    skipped: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -314,6 +315,7 @@ def _resolution(job: BulkJob) -> Resolution:
         succeeded=progress.succeeded,
         refused=progress.refused,
         refusals={wf_run_id_text(each.wf_run_id): each.reason for each in progress.refusals},
+        skipped=progress.skipped,
     )
 
 

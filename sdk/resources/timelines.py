@@ -1,6 +1,7 @@
 """Estimates how far a walk over runs has come. Searches and bulk jobs go in the order of the runs' starts."""
 
 from bisect import bisect_right
+from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
@@ -63,9 +64,13 @@ class Timeline:
 
 
 async def follow(client: ApiClient, started: Sequence[tuple[BulkJob, Timeline]], progress: OnProgress) -> None:
-    """Waits for the jobs in their order. Raises WorkflowError."""
-    done, total = 0, sum(timeline.total for _, timeline in started)
-    for job, timeline in started:
-        async for latest in jobs.follow(client, job):
-            progress(done + timeline.done_by(latest), total)
-        done += timeline.total
+    """Waits for the jobs, and polls them in turns, because they can run concurrently. Raises WorkflowError."""
+    total = sum(timeline.total for _, timeline in started)
+    done = dict[str, int]()
+    running = deque((jobs.follow(client, job), timeline) for job, timeline in started)
+    while running:
+        updates, timeline = running.popleft()
+        if (latest := await anext(updates, None)) is not None:
+            done[latest.id.id] = timeline.done_by(latest)
+            progress(sum(done.values()), total)
+            running.append((updates, timeline))

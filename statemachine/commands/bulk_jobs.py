@@ -194,7 +194,9 @@ def _retention_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchR
         context.send(
             _DELETION, BulkDeletion(id=WfRunId.FromString(raw), job=job.id, retention=job.bulk_retention.retention)
         )
-    return BulkBatchResult(reached=len(found), next=cursor)
+    if not version.RETENTION_PROGRESS.is_active(context.txn):
+        return BulkBatchResult(reached=len(found), next=cursor)
+    return _passed(context, found, cursor)
 
 
 def _delete_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
@@ -209,6 +211,11 @@ def _delete_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResu
     status, origin = operation.wf_run_status, run_actions.by_job(job)
     for _, raw in found:
         context.send(_DELETION, BulkDeletion(id=WfRunId.FromString(raw), status=status, job=id, origin=origin))
+    return _passed(context, found, cursor)
+
+
+def _passed(context: Context, found: list[tuple[bytes, bytes]], cursor: bytes | None) -> BulkBatchResult:
+    """Returns the result of a batch of index entries. Clients estimate a job's progress from its `last_start`."""
     result = BulkBatchResult(reached=len(found), next=cursor)
     if found:
         last = context.load(WF_RUNS, wf_run_key(context.tenant, WfRunId.FromString(found[-1][1])))

@@ -623,6 +623,8 @@ DISOWNED_ATTEMPTS: Final = Change(8)
 
 PLAIN_REGISTRATION: Final = Change(9)
 """A WfSpec without a fingerprint becomes the current version, as on LittleHorse, even if it repeats an earlier one."""
+RETENTION_PROGRESS: Final = Change(9)
+"""A bulk job that applies a retention records the start time of the last run that it has passed."""
 LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
 COMPUTATION_QUEUE: Final = Change(9)

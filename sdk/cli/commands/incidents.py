@@ -316,7 +316,7 @@ def follow_job(
     with progress_bar(done, noun) as update:
 
         def show(progress: Resolution) -> None:
-            update(progress.succeeded + progress.refused, progress.total)
+            update(progress.succeeded + progress.refused + progress.skipped, progress.total)
 
         end = ask_cluster(server, certificates, lambda client: resolve(client, show))
     left = end.total - end.succeeded - end.refused

@@ -1,6 +1,6 @@
 """A retention is set in partition 0, and holds in all partitions."""
 
-from konik.api.pb.bulk_job_pb2 import CreateBulkJobRequest
+from konik.api.pb.bulk_job_pb2 import BulkJob, CreateBulkJobRequest, GetBulkJobRequest
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.retention_pb2 import PutRetentionRequest, Retention
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -31,5 +31,8 @@ def test_a_default_reaches_new_runs_and_then_the_earlier_ones_in_every_partition
     start("new")
     assert left_later() == ["old"] * 3
     request = CreateBulkJobRequest(bulk_retention={"wf_spec_name": "wf", "retention": minute})
-    cluster.owner(slots.of_bulk_jobs("default")).call("CreateBulkJob", request)
+    home = cluster.owner(slots.of_bulk_jobs("default"))
+    job = home.call("CreateBulkJob", request, BulkJob)
     assert left_later() == []
+    shares = home.get("GetBulkJob", GetBulkJobRequest(id=job.id), BulkJob).subprocesses
+    assert [share.HasField("last_seen_key") for share in shares] == [True] * 3, "its command shows progress by these"
