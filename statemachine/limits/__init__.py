@@ -740,6 +740,8 @@ FIND_WORDS_MAX = 8
 
 FIND_LONG_TEXTS_MAX = 200
 """The latest objects that a search reads because not all of their words are indexed."""
+FIND_LONG_TEXTS_WORK_MAX = 50_000
+"""The work of one page on those of them that do not match: enough for 4 MB of ASCII, or 0.6 MB of other text."""
 
 FOUND_CHARACTERS_MAX = 1_000
 """Characters of the value in a match."""

@@ -5,7 +5,8 @@ therefore depends on the number of fields and on the size of the page. A match h
 its rank, its value unless that equals the text, its time and id in reverse order, and a digest of its field.
 
 Words in another order come last, newest first. Their candidates are the entries of the rarest typed word, and the
-latest objects whose words are not all indexed.
+latest objects whose words are not all indexed. Reading the latter in vain has a limit, which their WfSpecs share
+equally, unless the search names one.
 
 Beyond about 2,000 fields with matches, or 1,500 matching ids that the caller may not read, the answer is incomplete.
 Values that share their first 45 bytes are read one by one, after the exact spelling.
@@ -17,6 +18,7 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from hashlib import blake2b
 from itertools import chain, islice
+from math import inf
 from typing import Final, NamedTuple
 
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
@@ -46,6 +48,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.values.text import input_texts
 from konik.statemachine.values.text.render import index_text
+from konik.statemachine.values.work import WorkExceeded
 from konik.statemachine.version import index_backfill
 
 _EQUAL_ID: Final = b"1"
@@ -66,6 +69,7 @@ _TIME_BYTES, _VERSION_BYTES = len(keys.long(0)), len(version(0, 0))
 
 _TOO_MANY: Final = "There were too many candidates. Give more text, or choose a workflow."
 _LONG_TEXTS: Final = "Long texts of older runs were searched only by their start."
+_LARGE_TEXTS: Final = "Some long texts were searched only by their start. Choose their workflow to search all of them."
 _UPGRADING: Final = "Later words and the ids of children are still being indexed after an upgrade."
 
 _Match = tuple[bytes, RunMatch | None]
@@ -151,6 +155,18 @@ class _Exhausted(Exception):
     """The page has reached its limit of work."""
 
 
+class _Allowance:
+    """The work that a page may still spend on the long texts of one WfSpec."""
+
+    def __init__(self, units: float = inf) -> None:
+        self.units = units
+
+    def spend(self, units: int) -> None:
+        self.units -= units
+        if self.units < 0:
+            raise WorkExceeded
+
+
 class _Search:
     """One page of a search. Its sort keys become bookmarks, so they must come from runs that the caller may read."""
 
@@ -217,11 +233,33 @@ class _Search:
             yield entry.sort_key, None if wf_run is None else self._entry_match(wf_run, entry)
 
     def _any_order(self) -> Iterator[_Match]:
-        for candidate in sorted({*self._with_all_words(), *self._with_more_words()}):
-            if candidate.sort_key >= self._start:
-                self._spend(limits.FIND_SEEKS_PER_RUN)
-                wf_run = self._covered_run(candidate.source, candidate.id)
-                yield candidate.sort_key, None if wf_run is None else self._candidate_match(wf_run, candidate)
+        likely = set(self._with_all_words())
+        unindexed = self._with_more_words()
+        wf_specs = set(unindexed.values())
+        units = limits.FIND_LONG_TEXTS_WORK_MAX / max(1, len(wf_specs))
+        allowances = {wf_spec: _Allowance(units) for wf_spec in wf_specs}
+        for candidate in sorted(likely | unindexed.keys()):
+            if candidate.sort_key < self._start:
+                continue
+            self._spend(limits.FIND_SEEKS_PER_RUN)
+            if candidate in likely or self._wf_spec:
+                yield candidate.sort_key, self._candidate_match(candidate, _Allowance())
+            elif (match := self._match_within(candidate, allowances[unindexed[candidate]])) is not None:
+                yield candidate.sort_key, match
+
+    def _match_within(self, candidate: _Candidate, allowance: _Allowance) -> RunMatch | None:
+        """A match counts towards the size of the page. Anything else counts only towards the allowance."""
+        units = allowance.units
+        loaded_bytes = self._reader.loaded_bytes
+        try:
+            allowance.spend(0)
+            if (match := self._candidate_match(candidate, allowance)) is not None:
+                allowance.units = units
+                return match
+        except WorkExceeded:
+            self.skip(_LARGE_TEXTS)
+        self._reader.loaded_bytes = loaded_bytes
+        return None
 
     def _with_all_words(self) -> Iterator[_Candidate]:
         if self._typed.words == [self._wanted]:
@@ -247,16 +285,19 @@ class _Search:
                 for key, id in self._reader.scan(field.prefix + spelling, field.prefix + spelling + AFTER):
                     yield key[keys.end_of_text(key, offset) + skipped :], id
 
-    def _with_more_words(self) -> list[_Candidate]:
-        def newest_first(field: _IndexedField) -> Iterator[_Candidate]:
+    def _with_more_words(self) -> dict[_Candidate, bytes]:
+        """Returns the latest objects whose words are not all indexed, each with its WfSpec."""
+
+        def newest_first(field: _IndexedField) -> Iterator[tuple[_Candidate, bytes]]:
             group = field.prefix + keys.text(word_entries.MORE_WORDS)
-            return (_candidate(field.source, suffix, id) for suffix, id in self._back(group, group + AFTER))
+            for suffix, id in self._back(group, group + AFTER):
+                yield _candidate(field.source, suffix, id), field.wf_spec
 
         fields = [field for field in self._fields if not field.name and field.source != RunMatch.ID]
         latest = list(islice(heapq.merge(*map(newest_first, fields)), limits.FIND_LONG_TEXTS_MAX + 1))
         if len(latest) > limits.FIND_LONG_TEXTS_MAX:
             self.skip(_LONG_TEXTS)
-        return latest[: limits.FIND_LONG_TEXTS_MAX]
+        return dict(latest[: limits.FIND_LONG_TEXTS_MAX])
 
     @cached_property
     def _fields(self) -> list[_IndexedField]:
@@ -340,7 +381,7 @@ class _Search:
             return self._id_match(wf_run, wf_run.id.id)
         if name and input_texts.WORD not in name and is_whole(entry.part):
             return self._match(wf_run, source, name, keys.shown(entry.part))
-        texts = self._texts(wf_run, source, entry.id)
+        texts = self._texts(wf_run, source, entry.id, _Allowance())
         if name:
             texts = [text for text in texts if bounded_text(text.name) == entry.field.name]
             texts = [text for text in texts if bounded_text(text.text, keys.rare_text) == entry.part]
@@ -350,16 +391,20 @@ class _Search:
         found = next((text for text in texts if is_verbatim or self._typed.is_phrase_in(text.value)), None)
         return None if found is None else self._match(wf_run, source, found.name, found.value)
 
-    def _candidate_match(self, wf_run: WfRun, candidate: _Candidate) -> RunMatch | None:
+    def _candidate_match(self, candidate: _Candidate, allowance: _Allowance) -> RunMatch | None:
         """Returns the value with the most typed words, unless an earlier rank has listed the object."""
-        texts = self._texts(wf_run, candidate.source, candidate.id)
+        if (wf_run := self._covered_run(candidate.source, candidate.id)) is None:
+            return None
+        texts = self._texts(wf_run, candidate.source, candidate.id, allowance)
+        is_match = self._typed.matches((text.value for text in texts), allowance)
+        if not is_match and all(text.whole is not None for text in texts):
+            return None
         indexed = [text.text for text in texts]
         starts = [*(text.value for text in texts), *indexed, *word_entries.of(indexed)]
         if any(folded(start).startswith(self._wanted) for start in starts):
             return None
-        if not self._typed.matches(text.value for text in texts):
-            if any(text.whole is None for text in texts):
-                self.skip(_LONG_TEXTS)
+        if not is_match:
+            self.skip(_LONG_TEXTS)
             return None
         best = max(texts, key=lambda text: (self._typed.is_phrase_in(text.value), self._typed.count_in(text.value)))
         return self._match(wf_run, candidate.source, best.name, best.value)
@@ -372,10 +417,10 @@ class _Search:
         value = shortened(value, limits.FOUND_CHARACTERS_MAX)
         return RunMatch(run=summary(self._reader, wf_run), source=source, field=field, value=value)
 
-    def _texts(self, wf_run: WfRun, source: RunMatch.Source, raw: bytes) -> list[IndexedText]:
+    def _texts(self, wf_run: WfRun, source: RunMatch.Source, raw: bytes, allowance: _Allowance) -> list[IndexedText]:
         if source == RunMatch.VARIABLE:
-            return indexed_texts.of_variable(self._reader, VariableId.FromString(raw))
-        return indexed_texts.of_inputs(self._reader, wf_run)
+            return indexed_texts.of_variable(self._reader, VariableId.FromString(raw), allowance)
+        return indexed_texts.of_inputs(self._reader, wf_run, allowance)
 
     def _covered_run(self, source: RunMatch.Source, raw: bytes) -> WfRun | None:
         wf_run = self._run_of(source, raw)

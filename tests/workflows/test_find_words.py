@@ -179,6 +179,25 @@ def test_a_search_says_that_it_has_not_read_the_long_texts_of_older_runs(cluster
     assert [(run.id, run.value) for run in cluster.find("ceiling").runs][0] == ("words", REPORT)
 
 
+def test_the_long_texts_of_one_workflow_have_a_limit_and_hide_no_match_of_another(cluster, monkeypatch):
+    monkeypatch.setattr(limits, "FIND_LONG_TEXTS_WORK_MAX", 400)
+    start(cluster, "other", greet, REPORT)
+    for id, end in ("oldest", "piano"), ("r1", "violin"), ("r2", "violin"), ("r3", "violin"), ("latest", "piano"):
+        start(cluster, id, case, "word " * 2_000 + end)
+    found = cluster.find("piano")
+    assert [run.id for run in found.runs] == ["latest", "other"]
+    assert found.is_incomplete and "Choose their workflow" in found.reasons[0]
+    assert ids(cluster, "piano", workflow=case) == ["latest", "oldest"]
+
+
+def test_a_uuid_is_one_word_wherever_it_stands():
+    text = "see 123e4567-e89b-12d3-a456-426614174000zebra, ada@example.com"
+    found = [
+        word for word in ("123e4567e89b", "e89b", "zebra", "com", "example.com") if TypedText(word).matches([text])
+    ]
+    assert found == ["123e4567e89b", "zebra", "example.com"]
+
+
 def test_words_beyond_the_limit_of_entries_are_read_by_the_search(cluster):
     letters = " ".join("abcdefghijklmnopqrstuvwx")
     start(cluster, "r1", member, Person(letters, letters[::-1] + " Okafor"))
