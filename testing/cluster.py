@@ -16,7 +16,7 @@ from konik.api.pb.queries_pb2 import (
     UserTaskRunIdList,
 )
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, UserTaskRun
-from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery
+from konik.api.pb.webhooks_pb2 import WebhookDelivery
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk import (
     Client,
@@ -45,7 +45,7 @@ from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.options import takes_options
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_served, register_workflows
-from konik.sdk.resources import jobs, migrations, owners, repetitions
+from konik.sdk.resources import jobs, migrations, owners, repetitions, webhook_deliveries
 from konik.sdk.resources.long_polls import put_request, reply_of
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.runs import TypedWorkflow, namespace_of, require_run_of
@@ -384,8 +384,8 @@ class Cluster:
     ) -> str:
         """Returns "delivered", "waiting", "ignored" or "failed". A repeated delivery has the same `id`."""
         body = json.dumps(payload).encode()
-        request = DeliverWebhookRequest(name=webhook.name, id=id or uuid4().hex, body=body, github_event=github_event)
-        delivery = self._do(self._client.call("DeliverWebhook", request, WebhookDelivery))
+        sending = webhook_deliveries.deliver(self._client, webhook.name, id or uuid4().hex, body, github_event or "")
+        delivery = self._do(sending)
         return WebhookDelivery.State.Name(delivery.state).lower()
 
     @overload

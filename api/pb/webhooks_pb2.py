@@ -28,35 +28,45 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/webhooks.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"\xa7\x01\n\x0cWebhookRoute\x12\r\n\x05\x65vent\x18\x01 \x01(\t\x12.\n\x04when\x18\x02 \x03(\x0b\x32 .konik.v1.WebhookRoute.Condition\x12\x0b\n\x03key\x18\x03 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x04 \x01(\t\x12\x11\n\tis_masked\x18\x05 \x01(\x08\x1a\'\n\tCondition\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x0c\n\x04json\x18\x02 \x01(\t\"\xad\x01\n\nWebhookDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tsignature\x18\x02 \x01(\t\x12&\n\x06routes\x18\x03 \x03(\x0b\x32\x16.konik.v1.WebhookRoute\x12\x0e\n\x06tenant\x18\x04 \x01(\t\x12\r\n\x05known\x18\x05 \x03(\x0c\x12\x0b\n\x03url\x18\x06 \x01(\t\x12*\n\x08refusals\x18\x07 \x03(\x0b\x32\x18.konik.v1.WebhookRefusal\"~\n\x0eWebhookRefusal\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\r\n\x05\x63ount\x18\x04 \x01(\x03\x12/\n\x0blatest_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"r\n\x11PutWebhookRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tsignature\x18\x02 \x01(\t\x12&\n\x06routes\x18\x03 \x03(\x0b\x32\x16.konik.v1.WebhookRoute\x12\x14\n\x0cunless_known\x18\x04 \x01(\x08\"3\n\x14\x44\x65leteWebhookRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x65vent\x18\x02 \x01(\t\"e\n\x13ListWebhooksRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"X\n\x0bWebhookList\x12%\n\x07results\x18\x01 \x03(\x0b\x32\x14.konik.v1.WebhookDef\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"h\n\x15\x44\x65liverWebhookRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x0c\n\x04\x62ody\x18\x03 \x01(\x0c\x12\x14\n\x0cgithub_event\x18\x04 \x01(\t\x12\x11\n\tis_signed\x18\x05 \x01(\x08\"\xb4\x03\n\x0fWebhookDelivery\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0f\n\x07webhook\x18\x02 \x01(\t\x12\r\n\x05\x65vent\x18\x03 \x01(\t\x12.\n\x05state\x18\x04 \x01(\x0e\x32\x1f.konik.v1.WebhookDelivery.State\x12/\n\x0breceived_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x34\n\x10remembered_until\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05\x65rror\x18\x07 \x01(\t\x12\x0e\n\x06\x63\x61ller\x18\x08 \x01(\t\x12\x14\n\x0cgithub_event\x18\t \x01(\t\x12\x13\n\x0blost_events\x18\n \x01(\r\x12\x11\n\tis_masked\x18\x0b \x01(\x08\x12\x0c\n\x04\x62ody\x18\x0c \x01(\t\x12\x13\n\x0bis_repeated\x18\r \x01(\x08\"K\n\x05State\x12\x0b\n\x07IGNORED\x10\x00\x12\x0b\n\x07WAITING\x10\x01\x12\r\n\tDELIVERED\x10\x02\x12\n\n\x06\x46\x41ILED\x10\x03\x12\r\n\tDISMISSED\x10\x04\"e\n\x13WebhookDeliveryList\x12*\n\x07results\x18\x01 \x03(\x0b\x32\x19.konik.v1.WebhookDelivery\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmarkb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/webhooks.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"\xa7\x01\n\x0cWebhookRoute\x12\r\n\x05\x65vent\x18\x01 \x01(\t\x12.\n\x04when\x18\x02 \x03(\x0b\x32 .konik.v1.WebhookRoute.Condition\x12\x0b\n\x03key\x18\x03 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x04 \x01(\t\x12\x11\n\tis_masked\x18\x05 \x01(\x08\x1a\'\n\tCondition\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x0c\n\x04json\x18\x02 \x01(\t\"\xde\x01\n\nWebhookDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tsignature\x18\x02 \x01(\t\x12&\n\x06routes\x18\x03 \x03(\x0b\x32\x16.konik.v1.WebhookRoute\x12\x0e\n\x06tenant\x18\x04 \x01(\t\x12\r\n\x05known\x18\x05 \x03(\x0c\x12\x0b\n\x03url\x18\x06 \x01(\t\x12*\n\x08refusals\x18\x07 \x03(\x0b\x32\x18.konik.v1.WebhookRefusal\x12/\n\nselections\x18\xe8  \x03(\x0b\x32\x1a.konik.v1.WebhookSelection\"\xc4\x02\n\x10WebhookSelection\x12%\n\x05route\x18\x01 \x01(\x0b\x32\x16.konik.v1.WebhookRoute\x12\x30\n\x06shapes\x18\x02 \x03(\x0b\x32 .konik.v1.WebhookSelection.Shape\x12\x0e\n\x06\x64igest\x18\x03 \x01(\x0c\x1a\xc6\x01\n\x05Shape\x12\x10\n\x08is_whole\x18\x01 \x01(\x08\x12\r\n\x05items\x18\x02 \x03(\r\x12>\n\x07members\x18\x03 \x03(\x0b\x32-.konik.v1.WebhookSelection.Shape.MembersEntry\x12\x1a\n\rother_members\x18\x04 \x01(\rH\x00\x88\x01\x01\x1a.\n\x0cMembersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\r:\x02\x38\x01\x42\x10\n\x0e_other_members\"N\n\x0eWebhookExcerpt\x12\x12\n\nbody_bytes\x18\x01 \x01(\x04\x12\x11\n\tselection\x18\x02 \x01(\x0c\x12\x15\n\rlacks_content\x18\x03 \x01(\x08\"~\n\x0eWebhookRefusal\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\r\n\x05\x63ount\x18\x04 \x01(\x03\x12/\n\x0blatest_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"r\n\x11PutWebhookRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tsignature\x18\x02 \x01(\t\x12&\n\x06routes\x18\x03 \x03(\x0b\x32\x16.konik.v1.WebhookRoute\x12\x14\n\x0cunless_known\x18\x04 \x01(\x08\"3\n\x14\x44\x65leteWebhookRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x65vent\x18\x02 \x01(\t\"\x7f\n\x13ListWebhooksRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x18\n\x0fwith_selections\x18\xe8  \x01(\x08\x42\x0b\n\t_bookmarkB\x08\n\x06_limit\"X\n\x0bWebhookList\x12%\n\x07results\x18\x01 \x03(\x0b\x32\x14.konik.v1.WebhookDef\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\x94\x01\n\x15\x44\x65liverWebhookRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x0c\n\x04\x62ody\x18\x03 \x01(\x0c\x12\x14\n\x0cgithub_event\x18\x04 \x01(\t\x12\x11\n\tis_signed\x18\x05 \x01(\x08\x12*\n\x07\x65xcerpt\x18\xe8  \x01(\x0b\x32\x18.konik.v1.WebhookExcerpt\"\xe0\x03\n\x0fWebhookDelivery\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0f\n\x07webhook\x18\x02 \x01(\t\x12\r\n\x05\x65vent\x18\x03 \x01(\t\x12.\n\x05state\x18\x04 \x01(\x0e\x32\x1f.konik.v1.WebhookDelivery.State\x12/\n\x0breceived_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x34\n\x10remembered_until\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05\x65rror\x18\x07 \x01(\t\x12\x0e\n\x06\x63\x61ller\x18\x08 \x01(\t\x12\x14\n\x0cgithub_event\x18\t \x01(\t\x12\x13\n\x0blost_events\x18\n \x01(\r\x12\x11\n\tis_masked\x18\x0b \x01(\x08\x12\x0c\n\x04\x62ody\x18\x0c \x01(\t\x12\x13\n\x0bis_repeated\x18\r \x01(\x08\x12*\n\x07\x65xcerpt\x18\xe8  \x01(\x0b\x32\x18.konik.v1.WebhookExcerpt\"K\n\x05State\x12\x0b\n\x07IGNORED\x10\x00\x12\x0b\n\x07WAITING\x10\x01\x12\r\n\tDELIVERED\x10\x02\x12\n\n\x06\x46\x41ILED\x10\x03\x12\r\n\tDISMISSED\x10\x04\"e\n\x13WebhookDeliveryList\x12*\n\x07results\x18\x01 \x03(\x0b\x32\x19.konik.v1.WebhookDelivery\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmarkb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.webhooks_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
+  _globals['_WEBHOOKSELECTION_SHAPE_MEMBERSENTRY']._loaded_options = None
+  _globals['_WEBHOOKSELECTION_SHAPE_MEMBERSENTRY']._serialized_options = b'8\001'
   _globals['_WEBHOOKROUTE']._serialized_start=91
   _globals['_WEBHOOKROUTE']._serialized_end=258
   _globals['_WEBHOOKROUTE_CONDITION']._serialized_start=219
   _globals['_WEBHOOKROUTE_CONDITION']._serialized_end=258
   _globals['_WEBHOOKDEF']._serialized_start=261
-  _globals['_WEBHOOKDEF']._serialized_end=434
-  _globals['_WEBHOOKREFUSAL']._serialized_start=436
-  _globals['_WEBHOOKREFUSAL']._serialized_end=562
-  _globals['_PUTWEBHOOKREQUEST']._serialized_start=564
-  _globals['_PUTWEBHOOKREQUEST']._serialized_end=678
-  _globals['_DELETEWEBHOOKREQUEST']._serialized_start=680
-  _globals['_DELETEWEBHOOKREQUEST']._serialized_end=731
-  _globals['_LISTWEBHOOKSREQUEST']._serialized_start=733
-  _globals['_LISTWEBHOOKSREQUEST']._serialized_end=834
-  _globals['_WEBHOOKLIST']._serialized_start=836
-  _globals['_WEBHOOKLIST']._serialized_end=924
-  _globals['_DELIVERWEBHOOKREQUEST']._serialized_start=926
-  _globals['_DELIVERWEBHOOKREQUEST']._serialized_end=1030
-  _globals['_WEBHOOKDELIVERY']._serialized_start=1033
-  _globals['_WEBHOOKDELIVERY']._serialized_end=1469
-  _globals['_WEBHOOKDELIVERY_STATE']._serialized_start=1394
-  _globals['_WEBHOOKDELIVERY_STATE']._serialized_end=1469
-  _globals['_WEBHOOKDELIVERYLIST']._serialized_start=1471
-  _globals['_WEBHOOKDELIVERYLIST']._serialized_end=1572
+  _globals['_WEBHOOKDEF']._serialized_end=483
+  _globals['_WEBHOOKSELECTION']._serialized_start=486
+  _globals['_WEBHOOKSELECTION']._serialized_end=810
+  _globals['_WEBHOOKSELECTION_SHAPE']._serialized_start=612
+  _globals['_WEBHOOKSELECTION_SHAPE']._serialized_end=810
+  _globals['_WEBHOOKSELECTION_SHAPE_MEMBERSENTRY']._serialized_start=746
+  _globals['_WEBHOOKSELECTION_SHAPE_MEMBERSENTRY']._serialized_end=792
+  _globals['_WEBHOOKEXCERPT']._serialized_start=812
+  _globals['_WEBHOOKEXCERPT']._serialized_end=890
+  _globals['_WEBHOOKREFUSAL']._serialized_start=892
+  _globals['_WEBHOOKREFUSAL']._serialized_end=1018
+  _globals['_PUTWEBHOOKREQUEST']._serialized_start=1020
+  _globals['_PUTWEBHOOKREQUEST']._serialized_end=1134
+  _globals['_DELETEWEBHOOKREQUEST']._serialized_start=1136
+  _globals['_DELETEWEBHOOKREQUEST']._serialized_end=1187
+  _globals['_LISTWEBHOOKSREQUEST']._serialized_start=1189
+  _globals['_LISTWEBHOOKSREQUEST']._serialized_end=1316
+  _globals['_WEBHOOKLIST']._serialized_start=1318
+  _globals['_WEBHOOKLIST']._serialized_end=1406
+  _globals['_DELIVERWEBHOOKREQUEST']._serialized_start=1409
+  _globals['_DELIVERWEBHOOKREQUEST']._serialized_end=1557
+  _globals['_WEBHOOKDELIVERY']._serialized_start=1560
+  _globals['_WEBHOOKDELIVERY']._serialized_end=2040
+  _globals['_WEBHOOKDELIVERY_STATE']._serialized_start=1965
+  _globals['_WEBHOOKDELIVERY_STATE']._serialized_end=2040
+  _globals['_WEBHOOKDELIVERYLIST']._serialized_start=2042
+  _globals['_WEBHOOKDELIVERYLIST']._serialized_end=2143
 # @@protoc_insertion_point(module_scope)

@@ -16,11 +16,15 @@ PATH: Final = "/webhooks/{tenant}/{name}"
 def at(document: Json, path: str) -> Json:
     """Returns the part at a dotted path, or None. A number selects an item of a list."""
     for name in path.split(".") if path else ():
-        if isinstance(document, list) and name.isascii() and name.isdigit() and int(name) < len(document):
-            document = document[int(name)]
-        else:
-            document = document.get(name) if isinstance(document, dict) else None
+        document = part_of(document, name)
     return document
+
+
+def part_of(document: Json, name: str) -> Json:
+    """Takes one step of a path."""
+    if isinstance(document, list) and name.isascii() and name.isdigit() and int(name) < len(document):
+        return document[int(name)]
+    return document.get(name) if isinstance(document, dict) else None
 
 
 def wants(route: WebhookRoute, document: Json, github_event: str) -> bool:

@@ -9,12 +9,13 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import DeliveredEvent, DeliveryOutcome, IncidentAction, IncidentOutcome
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
-from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery
-from konik.statemachine import messages, version
+from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery, WebhookExcerpt, WebhookRoute
+from konik.statemachine import limits, messages, version
 from konik.statemachine.commands import events
 from konik.statemachine.context import Context
 from konik.statemachine.programs.codec.records import FINAL_KEY
-from konik.statemachine.queries import webhook_payloads, webhooks
+from konik.statemachine.queries import webhooks
+from konik.statemachine.queries.webhook_payloads import Payload, selection_of
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import entrances, ownership
@@ -41,23 +42,33 @@ def deliver_webhook(context: Context, request: DeliverWebhookRequest) -> Webhook
     if not request.id:
         raise invalid("a delivery needs an id, by which its repetitions are recognised")
     webhook = webhooks.require(context, request.name)
-    if (route := webhook_payloads.route_of(webhook, request.body, request.github_event)) is None:
+    if (route := Payload(context, request.body).route(webhook, request.github_event)) is None:
         return WebhookDelivery(webhook=webhook.name, state=WebhookDelivery.IGNORED)
     id = routes.delivery_id(request)
     known = webhook_deliveries.find(context, id)
     if not request.is_signed:
         context.require((ACL_EXTERNAL_EVENT, RUN), (known or route).event)
     key = webhook_delivery_key(context.tenant, id)
-    if known is not None:
+    if known is not None and not _replaces(request, known):
         return StoredAnswer(WEBHOOK_DELIVERIES, key, WebhookDelivery(is_repeated=True).SerializeToString())
-    delivery = WebhookDelivery(id=id, webhook=webhook.name, event=route.event, github_event=request.github_event)
-    delivery.caller = context.principal
-    delivery.is_masked = any(other.is_masked for other in webhook.routes)
+    delivery = known or WebhookDelivery(id=id, webhook=webhook.name, event=route.event, caller=context.principal)
+    delivery.github_event = request.github_event
+    delivery.is_masked |= any(other.is_masked for other in webhook.routes)
+    if request.HasField("excerpt"):
+        delivery.excerpt.CopyFrom(request.excerpt)
     set_timestamp(delivery.received_at, context.now_ms)
     context.txn.put(webhook_deliveries.body_key(context, delivery), request.body)
     webhook_deliveries.start_waiting(context, delivery)
     context.send(_on_stored, id)
     return StoredAnswer(WEBHOOK_DELIVERIES, key)
+
+
+def _replaces(request: DeliverWebhookRequest, known: WebhookDelivery) -> bool:
+    """A failed delivery that has only an excerpt of its body takes the excerpt for a corrected declaration."""
+    are_excerpts = known.HasField("excerpt") and request.HasField("excerpt")
+    return (
+        known.state == WebhookDelivery.FAILED and are_excerpts and known.excerpt.selection != request.excerpt.selection
+    )
 
 
 def _on_unfit(context: Context, id: WfRunId, reason: str) -> None:
@@ -73,14 +84,16 @@ def _on_stored(context: Context, id: WfRunId) -> None:
 
 def _send(context: Context, delivery: WebhookDelivery) -> None:
     """Reads the body by the current routes and types, which a deploy may have corrected. Raises Rejection."""
-    body = context.txn.get(webhook_deliveries.body_key(context, delivery)) or b""
-    route = webhook_payloads.route_of(webhooks.require(context, delivery.webhook), body, delivery.github_event)
+    payload = Payload(context, context.txn.get(webhook_deliveries.body_key(context, delivery)) or b"")
+    route = payload.route(webhooks.require(context, delivery.webhook), delivery.github_event)
     if route is None:
         raise failed_precondition("no route of the webhook wants this delivery any more")
+    if delivery.HasField("excerpt"):
+        _require_sufficient(context, delivery.excerpt, route)
     request = PutCorrelatedEventRequest(
-        key=webhook_payloads.key_of(context, route, body),
+        key=payload.key(route),
         external_event_def_id=ExternalEventDefId(name=route.event),
-        content=webhook_payloads.content_of(context, route, body),
+        content=payload.content(route),
         # The key ignores a second copy of an event that still waits, but must accept one after a loss.
         guid=f"{delivery.id.id}-{delivery.lost_events}",
     )
@@ -90,6 +103,20 @@ def _send(context: Context, delivery: WebhookDelivery) -> None:
     delivery.event = route.event
     webhook_deliveries.start_waiting(context, delivery)
     context.send(_on_event, DeliveredEvent(delivery=delivery.id, caller=delivery.caller, request=request))
+
+
+def _require_sufficient(context: Context, excerpt: WebhookExcerpt, route: WebhookRoute) -> None:
+    """Without this, a default would silently stand in for a field that was left out of the excerpt."""
+    if excerpt.selection != selection_of(context, route).digest:
+        raise failed_precondition(
+            "the body was too large to store, and the route or its event's type has changed since its parts were "
+            "selected. Have the provider send the delivery again"
+        )
+    if excerpt.lacks_content:
+        raise invalid(
+            f"the content is larger than an event's limit of {limits.VALUE_BYTES_MAX:,} bytes. Declare fewer fields "
+            "or a narrower `content`, deploy, and have the provider send the delivery again"
+        )
 
 
 def _on_event_refused(context: Context, event: DeliveredEvent, reason: str) -> None:

@@ -80,7 +80,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWebhookRequest.name PutWebhookRequest.signature DeleteWebhookRequest.name DeleteWebhookRequest.event
         WebhookRoute.event WebhookRoute.key WebhookRoute.content ListWebhooksRequest.name
         DeliverWebhookRequest.name DeliverWebhookRequest.id DeliverWebhookRequest.github_event
-        WebhookRoute.Condition.path WebhookRoute.Condition.json
+        WebhookRoute.Condition.path WebhookRoute.Condition.json WebhookExcerpt.selection
         Header.name CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
         GetStreamAddressRequest.name WorkRequest.previous_mailbox ReportTaskRun.disowned_by
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit

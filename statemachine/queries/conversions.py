@@ -51,6 +51,7 @@ from konik.statemachine.runs import (
 )
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys, tables
+from konik.statemachine.values import work
 from konik.statemachine.values.value import MASK, is_null
 from konik.statemachine.version.released import files
 
@@ -117,10 +118,14 @@ def convert_event(reader: Reader, request: ConvertEventRequest) -> VariableValue
         plans = iter([schemas.require_plan(reader, wf_run.wf_spec_id)])
     else:
         plans = schemas.receivers(reader, name)
+    document = incoming.parse(reader, request.json)
+
+    def read(_: Place) -> Json:
+        reader.spend(work.json_elements(request.json))
+        return document
+
     with reader.as_context() as context:
-        return event_content(
-            context, name, declared, readers(plans, name), lambda place: incoming.parse(reader, request.json)
-        )
+        return event_content(context, name, declared, readers(reader, plans, name), read)
 
 
 def event_content(
@@ -130,7 +135,7 @@ def event_content(
     types: Iterable[tuple[Plan | None, Json]],
     read: Callable[[Place], Json],
 ) -> VariableValue:
-    """Converts for the first version that the content fits. `read` returns a new document for each one's type."""
+    """Converts for the first version that the content fits. `read` returns the document for each one's type."""
     first = None
     for plan, described in types:
         conversion, note = Conversion(context, plan), plan.programs.notes.on_value("event", name) if plan else BLANK
@@ -142,11 +147,20 @@ def event_content(
     raise first.refusal(f"the content does not fit the event {name}")
 
 
-def readers(plans: Iterable[Plan], event: str) -> Iterator[tuple[Plan | None, Json]]:
+def readers(reader: Reader, plans: Iterable[Plan], event: str) -> Iterator[tuple[Plan | None, Json]]:
     """Yields each version and type that reads the event. If there is none, only its ExternalEventDef decides."""
-    readers = ((plan, each) for plan in plans for each in plan.programs.event_types.get(event, ()))
-    yield next(readers, (None, UNKNOWN))
-    yield from readers
+    skips_equal = version.QUICK_CONVERSIONS.is_active(reader.txn)
+    seen: list[tuple[object, ...]] = []
+    for plan in plans:
+        for described in plan.programs.event_types.get(event, ()):
+            module = plan.programs.document
+            # Most versions differ only in their code, and would give the same verdict.
+            rules = described, module.get("classes"), plan.programs.notes, plan.programs.module.definitions.language
+            if not (skips_equal and rules in seen):
+                seen.append(rules)
+                yield plan, described
+    if not seen:
+        yield None, UNKNOWN
 
 
 @query(

@@ -1,65 +1,145 @@
 """Reads the body of a webhook's delivery. Commands call it, so a change of its results needs a new version."""
 
+from collections.abc import Iterator
 from contextlib import suppress
-from functools import partial, reduce
+from functools import cache, cached_property, partial, reduce
+from hashlib import blake2b
+from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookRoute
+from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookRoute, WebhookSelection
 from konik.api.programs import webhook_routes
+from konik.api.programs.spellings import folded
 from konik.api.programs.tree import Json
-from konik.statemachine import limits
-from konik.statemachine.context import Context
-from konik.statemachine.programs.codec.containers import DictType
-from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
-from konik.statemachine.programs.codec.untyped import AnyType
-from konik.statemachine.programs.codec.verdicts import folded
+from konik.statemachine import limits, version
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
+from konik.statemachine.programs.codec.records import RecordType
 from konik.statemachine.queries import conversions, schemas
 from konik.statemachine.queries.plain_json import incoming
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import Rejection, invalid
+from konik.statemachine.storage.tables import EXTERNAL_EVENT_DEFS, external_event_def_key
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.text import json_text
+from konik.statemachine.yielding import yield_point
+
+_INVALID: Final = object()
+"""Stands for the document of a body that is not strict JSON."""
+_CONTAINERS: Final = frozenset({list, dict})
 
 
-def route_of(webhook: WebhookDef, body: bytes, github_event: str) -> WebhookRoute | None:
-    """A body that is no JSON gets the first route, because nothing shows that it is unwanted."""
-    try:
-        document = json_text.parse(body.decode())
-    except ValueError:
-        return webhook.routes[0]
-    return next((route for route in webhook.routes if webhook_routes.wants(route, document, github_event)), None)
+class Payload:
+    """The body of a delivery. It is parsed at its first use, and only once."""
+
+    def __init__(self, context: Context, body: bytes) -> None:
+        self._context = context
+        self._body = body
+
+    def route(self, webhook: WebhookDef, github_event: str) -> WebhookRoute | None:
+        """A body that is no JSON gets the first route, because nothing shows that it is unwanted."""
+        first = webhook.routes[0]
+        if webhook_routes.wants(first, None, github_event) or self._strict is _INVALID:
+            return first
+        return next(
+            (route for route in webhook.routes if webhook_routes.wants(route, self._strict, github_event)), None
+        )
+
+    def key(self, route: WebhookRoute) -> str:
+        """Raises INVALID_ARGUMENT."""
+        key = self._at(route.key)
+        if type(key) not in (str, int) or not 0 < len(str(key).encode()) <= limits.EVENT_RECIPIENT_BYTES_MAX:
+            raise invalid(f"the key is missing: the body has no short string or integer at {route.key}")
+        return str(key)
+
+    def content(self, route: WebhookRoute) -> VariableValue:
+        """Raises Rejection. A field that no version of a workflow declares is dropped, because it may be a secret."""
+        context = self._context
+        information = schemas.require_event_def(context, route.event).type_information
+        if not information.HasField("return_type"):
+            return VariableValue()
+
+        document = self._at(route.content)
+        readers = list(conversions.readers(context, schemas.receivers(context, route.event), route.event))
+        converted = partial(conversions.event_content, context, route.event, information.return_type, readers)
+
+        def known_to_any() -> Json:
+            return reduce(_union, (_known_part(document, Place.of_value(context, *reader)) for reader in readers))
+
+        is_quick = version.QUICK_CONVERSIONS.is_active(context.txn)
+        read = cache(known_to_any) if is_quick else known_to_any
+        try:
+            shared = converted(lambda _: read())
+        except Rejection:
+            if is_quick and len(readers) == 1:
+                raise
+        else:
+            with suppress(Rejection, InvalidValue):
+                ingest(shared, information.return_type, "content", context)
+                return shared
+        return converted(partial(_known_part, document))  # The type forbids the fields of other versions.
+
+    def _at(self, path: str) -> Json:
+        with suppress(UnicodeDecodeError):
+            self._context.spend(incoming.work_of_parsing(self._body.decode()))
+        if self._strict is _INVALID:
+            raise invalid("the body is not valid JSON")  # The parsers' messages depend on Python's version.
+        return webhook_routes.at(self._exact, path)
+
+    @cached_property
+    def _strict(self) -> Json:
+        yield_point()
+        try:
+            return json_text.parse(self._body.decode())
+        except ValueError:
+            return _INVALID
+
+    @cached_property
+    def _exact(self) -> Json:
+        """Its numbers have all their digits."""
+        return None if self._strict is None else incoming.parse_valid(self._body.decode())
 
 
-def key_of(context: Context, route: WebhookRoute, body: bytes) -> str:
-    """Raises INVALID_ARGUMENT."""
-    key = webhook_routes.at(_parsed(context, body), route.key)
-    if type(key) not in (str, int) or not 0 < len(str(key).encode()) <= limits.EVENT_RECIPIENT_BYTES_MAX:
-        raise invalid(f"the key is missing: the body has no short string or integer at {route.key}")
-    return str(key)
+def selection_of(reader: Reader, route: WebhookRoute) -> WebhookSelection:
+    """Describes the parts of a body that `Payload` reads for the route."""
+    selection = WebhookSelection(route=WebhookRoute(when=route.when, key=route.key, content=route.content))
+    event_def = reader.definition(EXTERNAL_EVENT_DEFS, external_event_def_key(reader.tenant, route.event))
+    if event_def is not None and event_def.type_information.HasField("return_type"):
+        readers = conversions.readers(reader, schemas.receivers(reader, route.event), route.event)
+        selection.shapes.extend(_shapes(Place.of_all(reader, [Place.of_value(reader, *typed) for typed in readers])))
+    selection.digest = blake2b(selection.SerializeToString(deterministic=True), digest_size=16).digest()
+    return selection
 
 
-def content_of(context: Context, route: WebhookRoute, body: bytes) -> VariableValue:
-    """Raises Rejection. A field that no version of a workflow declares is dropped, because it may be a secret."""
-    information = schemas.require_event_def(context, route.event).type_information
-    if not information.HasField("return_type"):
-        return VariableValue()
+def _shapes(content: Place) -> Iterator[WebhookSelection.Shape]:
+    """Places with the same types share a shape, so a recursive type has a finite number of them."""
+    places = [content]
+    numbers = {frozenset(content.types): 0}
 
-    document = webhook_routes.at(_parsed(context, body), route.content)
-    readers = list(conversions.readers(schemas.receivers(context, route.event), route.event))
-    converted = partial(conversions.event_content, context, route.event, information.return_type, readers)
+    def number_of(place: Place) -> int:
+        number = numbers.setdefault(frozenset(place.types), len(places))
+        if number == len(places):
+            places.append(place)
+        return number
 
-    def known_to_any(_: Place) -> Json:
-        return reduce(_union, (_known_part(document, Place.of_value(context, *reader)) for reader in readers))
-
-    with suppress(Rejection, InvalidValue):
-        ingest(shared := converted(known_to_any), information.return_type, "content", context)
-        return shared
-    return converted(partial(_known_part, document))  # The type forbids the fields of other versions.
+    for place in places:
+        shape = WebhookSelection.Shape(
+            is_whole=not place.has(ArrayType, DictType, FixedTupleType, RecordType, TypedDictType)
+        )
+        if not shape.is_whole:
+            shape.items.extend(number_of(place.inner(index)) for index in range(place.positions + 1))
+            shape.members.update({key: number_of(place.as_sent(key)) for key in sorted(place.sent_keys)})
+            if not place.drops_other_keys:
+                shape.other_members = number_of(place.other_members)
+        yield shape
 
 
 def _union(first: Json, second: Json) -> Json:
     """Merges two parts of one document."""
+    if first is second:
+        return first
+    yield_point()
     if isinstance(first, dict) and isinstance(second, dict):
         return second | {key: _union(part, second.get(key)) for key, part in first.items()}
     if isinstance(first, list) and isinstance(second, list):
@@ -67,23 +147,19 @@ def _union(first: Json, second: Json) -> Json:
     return first
 
 
-def _parsed(context: Context, body: bytes) -> Json:
-    with suppress(UnicodeDecodeError, Rejection):  # Their messages depend on Python's version.
-        return incoming.parse(context, body.decode())
-    raise invalid("the body is not valid JSON")
-
-
 def _known_part(document: Json, place: Place) -> Json:
     """Keeps another spelling of a missing field, so that the conversion refuses it instead of using the default."""
-    if isinstance(document, list):
-        return [_known_part(item, place.inner(index)) for index, item in enumerate(document)]
-    if not isinstance(document, dict):
+    if not isinstance(document, list | dict):
         return document
+    yield_point()
+    if (shared := place.of_all_parts(document)) is not None:
+        parts = document if isinstance(document, list) else document.values()
+        if shared.is_open or _CONTAINERS.isdisjoint(map(type, parts)):
+            return document
+    if isinstance(document, list):
+        return [_known_part(item, shared or place.inner(index)) for index, item in enumerate(document)]
     document = place.without_aliases(document)
-    if place.fields and not place.has(DictType, AnyType):
-        known = {*place.fields, *place.keys_by_name, CLASS_KEY}
-        for record in (of.format for of in place.types if type(of) is RecordType):
-            known.update(record.tag, (str(path[0]) for paths in record.aliases.values() for path in paths))
+    if place.drops_other_keys and not document.keys() <= (known := place.sent_keys):
         missing = {folded(key) for key in place.fields if key not in document}
-        document = {key: part for key, part in document.items() if key in known or folded(key) in missing}
+        document = {key: part for key, part in document.items() if key in known or (missing and folded(key) in missing)}
     return {key: _known_part(part, place.inner(place.keys_by_name.get(key, key))) for key, part in document.items()}

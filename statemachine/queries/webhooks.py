@@ -17,6 +17,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.queries.shared.pagination import everything, fill
+from konik.statemachine.queries.webhook_payloads import selection_of
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import not_found
 from konik.statemachine.runs.events import webhook_deliveries
@@ -49,7 +50,12 @@ def list_webhooks(reader: Reader, request: ListWebhooksRequest) -> WebhookList:
         webhook = WEBHOOK_DEFS.parse(raw)
         is_own = is_caller(reader, webhook.name)
         routes = [route for route in webhook.routes if is_own or reader.allows(_READ, route.event)]
-        return shown(reader, webhook, routes).SerializeToString(deterministic=True) if routes else None
+        if not routes:
+            return None
+        answer = shown(reader, webhook, routes)
+        if request.with_selections:
+            answer.selections.extend(selection_of(reader, route) for route in routes)
+        return answer.SerializeToString(deterministic=True)
 
     prefix = keys.WEBHOOK_DEF + keys.text(reader.tenant) + (keys.rare_text(request.name) if request.name else b"")
     return fill(reader, request, WebhookList(), everything(prefix), pick=pick)

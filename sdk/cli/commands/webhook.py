@@ -16,6 +16,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, printable
 from konik.sdk.resources.searches import every_page
+from konik.sdk.resources.webhook_deliveries import deliver
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="List, try and delete webhooks.")
 
@@ -47,8 +48,8 @@ def send(
     """Send an unsigned delivery in your own name. The exit code is 1 if it is ignored or fails."""
     with as_usage_error(ValueError, about="BODY"):
         parse_json(text := read_text(body))
-    request = pb.DeliverWebhookRequest(name=name, id=uuid4().hex, body=text.encode(), github_event=github_event)
-    sent = ask_cluster(server, certificates, lambda client: client.call("DeliverWebhook", request, pb.WebhookDelivery))
+    id = uuid4().hex
+    sent = ask_cluster(server, certificates, lambda client: deliver(client, name, id, text.encode(), github_event))
     state = pb.WebhookDelivery.State.Name(sent.state).lower()
     typer.echo(printable(f"{state}: {sent.error}" if sent.error else state))
     raise typer.Exit(int(sent.state in (sent.IGNORED, sent.FAILED)))

@@ -2,18 +2,19 @@
 
 import json
 from base64 import b64decode
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from decimal import Decimal
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final, Self
 
 from konik.api.pb.enums_pb2 import BOOL, BYTES, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR, TIMESTAMP, WF_RUN_ID
 from konik.api.pb.values_pb2 import InlineMapDef, TypeDefinition, VariableValue
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.notes import BLANK, Note
+from konik.api.programs.spellings import folded
 from konik.api.programs.tree import Json
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec import times
@@ -22,7 +23,6 @@ from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import SCALAR_CASES, RunIdDocument, message_of
 from konik.statemachine.programs.codec.scalars import BytesType, DecimalType, StrType
 from konik.statemachine.programs.codec.untyped import AnyType
-from konik.statemachine.programs.codec.verdicts import folded
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.queries.plain_json.places import Place
@@ -70,15 +70,24 @@ _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 def parse(meter: WorkMeter, text: str) -> Json:
     """An empty string is null. Raises INVALID_ARGUMENT."""
-    meter.spend(work.PER_PART * work.json_elements(text))
+    meter.spend(work_of_parsing(text))
     try:
-        if json_text.parse(text) is None:
-            return None
-        yield_point()
-        return _DECODER.decode(text)
+        return None if json_text.parse(text) is None else parse_valid(text)
     except ValueError as error:
         cause = error.__cause__ if isinstance(error.__cause__, json.JSONDecodeError) else error
         raise invalid(f"the body is not valid JSON: {cause}") from None
+
+
+def parse_valid(text: str) -> Json:
+    """Like `parse`, for JSON that `json_text.parse` has accepted. It counts no work."""
+    yield_point()
+    document: Json = _DECODER.decode(text)
+    yield_point()
+    return document
+
+
+def work_of_parsing(text: str) -> int:
+    return work.PER_PART * work.json_elements(text)
 
 
 def parse_object(meter: WorkMeter, text: str) -> dict[str, Json]:
@@ -114,6 +123,8 @@ class Conversion:
         self._rounded = set[float]()
         self._misspelt = set[str]()
         self._has_met_union = False
+        self._has_met_long_integer = False
+        self._is_quick = version.QUICK_CONVERSIONS.is_active(context.txn)
         self.wrong: dict[str, str] = {}
         """What is expected, by JSON Pointer."""
 
@@ -140,6 +151,7 @@ class Conversion:
     def converted(self, document: Json, declared: TypeDefinition, described: Json, path: str) -> VariableValue:
         """Like `value`, for a command that makes the strict check itself."""
         value = self._convert(document, declared, Place.of_value(self._context, self._plan, described), path)
+        yield_point()
         if value.ByteSize() > self._bytes_max:
             self.wrong[path] = f"a value of at most {self._bytes_max:,} bytes"
         return value
@@ -174,24 +186,40 @@ class Conversion:
             case "inline_map_def", dict():
                 return self._map(document, declared.inline_map_def, place, path)
             case "inline_array_def", list():
-                of = declared.inline_array_def.array_type
-                items = [self._convert(each, of, place.inner(x), f"{path}/{x}") for x, each in enumerate(document)]
-                return VariableValue(array={"items": items})
+                return self._array(document, declared.inline_array_def.array_type, place, path)
             case str(kind), _:
                 self.wrong[path] = "a list" if kind == "inline_array_def" else "an object"
+                document = self._emptied(document)
         return _by_class(self._respelt(document, place, path))
 
     def _primitive(self, document: Json, kind: int, place: Place, path: str) -> VariableValue:
         if kind == DOUBLE and type(document) is int:
             return VariableValue(double=float(document))
-        document, (cls, expected) = self._respelt(document, place, path), _PRIMITIVES[kind]
         if kind == JSON_OBJ and place.types and not place.has(AnyType):  # A root model can be any JSON.
-            return VariableValue(json_obj=_ENCODER.encode(document))
+            return VariableValue(json_obj=_ENCODER.encode(self._respelt(document, place, path)))
+        cls, expected = _PRIMITIVES[kind]
+        document = self._respelt(document if type(document) is cls else self._emptied(document), place, path)
         if type(document) is cls:
             with suppress(ValueError, OverflowError, Raised, LimitExceeded):
                 return _from_text(str(document), kind) if cls is str else _by_class(document)
         self.wrong[path] = expected
         return _by_class(document)
+
+    def _emptied(self, refused: Json) -> Json:
+        """Returns what stands for a document of the wrong class. The parts of a container cannot change the verdict."""
+        return type(refused)() if self._is_quick and isinstance(refused, list | dict) else refused
+
+    def _until_refused[T](self, parts: Iterable[T]) -> Iterable[T]:
+        """Ends a long collection once the refusal could not list another of its parts."""
+        if not self._is_quick:
+            return parts
+        return takewhile(lambda _: len(self.wrong) < limits.WRONG_FIELDS_MAX, parts)
+
+    def _array(self, document: list[Json], of: TypeDefinition, place: Place, path: str) -> VariableValue:
+        value = VariableValue(array={})
+        for index, item in self._until_refused(enumerate(document)):
+            value.array.items.append(self._convert(item, of, place.inner(index), f"{path}/{index}"))
+        return value
 
     def _struct(self, document: dict[str, Json], declared: TypeDefinition, place: Place, path: str) -> VariableValue:
         value = VariableValue(struct={"struct_def_id": declared.struct_def_id})
@@ -211,7 +239,7 @@ class Conversion:
     def _map(self, document: dict[str, Json], declared: InlineMapDef, place: Place, path: str) -> VariableValue:
         """A key may be masked, so a path has `*` in its place."""
         value, inner = VariableValue(map={}), pointer(path, "*")
-        for name, each in document.items():
+        for name, each in self._until_refused(document.items()):
             key: Json = name
             if declared.key_type.primitive_type in (BOOL, DOUBLE, INT):
                 with suppress(ValueError):
@@ -223,45 +251,89 @@ class Conversion:
         return value
 
     def _respelt(self, document: Json, place: Place, path: str) -> Json:
-        """Gives amounts and large integers the spellings in which stored JSON keeps their digits, in place."""
+        """Gives amounts and large integers the spellings in which stored JSON keeps their digits.
+
+        It does not change the document, which may be converted for another type too.
+        """
         yield_point()
         kind = type(document := _as_meant(document, place))
         if kind is list:
-            for index, each in enumerate(document):
-                if type(each) is not str:
-                    document[index] = self._respelt(each, place.inner(index), f"{path}/{index}")
-        elif kind is dict:
-            document = place.without_aliases(document)
-            fields, keys = place.fields, place.keys_by_name  # The check knows whether a class takes a field's name.
-            self._check_spelling({keys.get(x, x): None for x in document} if keys else document, fields, path)
-            document |= dict.fromkeys(place.omitted_nones(document) if len(document) < len(fields) else ())
-            for key, each in document.items():
-                if type(each) is not str:  # The key of a dict may be masked.
-                    field = keys.get(key, key)
-                    inner = pointer(path, key if field in fields else "*")
-                    document[key] = self._respelt(each, place.inner(field), inner)
-            self._has_met_union |= len(place.types) > 1
-        elif kind in (int, _Fraction) and place.kinds == {DecimalType}:
+            return self._respelt_list(document, place, path) if document else document
+        if kind is dict:
+            return self._respelt_object(document, place, path)
+        if kind in (int, _Fraction) and place.kinds == {DecimalType}:
             return str(document) if kind is int else document.text
-        elif kind is _Fraction:
+        if kind is _Fraction:
             if place.has(DecimalType) and not is_kept_by_float(document.text):
                 self._rounded.add(document)
             return float(document)
-        elif kind is int and not INT_MIN <= document <= INT_MAX:
+        if kind is int and not INT_MIN <= document <= INT_MAX:
             if not place.types:
                 self.wrong[path] = _PRIMITIVES[INT][1]
             return {"$int": str(document)}
         return document
 
+    def _respelt_list(self, items: list[Json], place: Place, path: str) -> list[Json]:
+        shared = place.of_all_parts(items)
+        if shared is not None and self._keep_their_spelling(items, shared):
+            return items
+        return [
+            item if type(item) is str else self._respelt(item, shared or place.inner(index), f"{path}/{index}")
+            for index, item in enumerate(items)
+        ]
+
+    def _respelt_object(self, members: dict[str, Json], place: Place, path: str) -> dict[str, Json]:
+        self._has_met_union |= len(place.types) > 1
+        shared = place.of_all_parts(members)
+        if shared is not None and self._keep_their_spelling(members.values(), shared):
+            return members
+        members = place.without_aliases(members)
+        fields, keys = place.fields, place.keys_by_name  # The check knows whether a class takes a field's name.
+        self._check_spelling({keys.get(x, x): None for x in members} if keys else members, fields, path)
+        members = members | dict.fromkeys(place.omitted_nones(members) if len(members) < len(fields) else ())
+        for key, member in members.items():
+            if type(member) is not str:  # The key of a dict may be masked.
+                field = keys.get(key, key)
+                inner = pointer(path, key if field in fields else "*")
+                members[key] = self._respelt(member, place.inner(field), inner)
+        return members
+
+    def _keep_their_spelling(self, parts: Collection[Json], place: Place) -> bool:
+        """Recognises the usual parts of one place without a call for each. False means that they need `_respelt`."""
+        if not place.is_open:
+            kinds = set(map(type, parts))
+            is_plain = kinds <= ({str, bool, int} if place.is_integer else {str, bool, int, _Fraction})
+            if not is_plain or place.has(DecimalType):
+                return False
+        # After one has been found, each level of a deep document would search for it again.
+        self._has_met_long_integer = self._has_met_long_integer or _has_long_integer(parts)
+        return not self._has_met_long_integer
+
     def _check_spelling(self, given: Collection[str], fields: Collection[str], path: str) -> None:
         """A record ignores an unknown key, so a default would silently stand in for `totalCents`."""
         self._context.spend(len(fields))
-        if missing := [each for each in fields if each not in given]:
+        if given and (missing := [each for each in fields if each not in given]):
             unknown = {folded(key): key for key in given if key not in fields}
             for key in sorted(missing) if unknown else ():
                 if (other := unknown.get(folded(key))) is not None:
                     self.wrong[pointer(path, key)] = f"the key {key}, not {other[:100]}"
                     self._misspelt.add(pointer(path, key))
+
+
+def _has_long_integer(parts: Collection[Json]) -> bool:
+    """Whether there is an integer of more than 64 bits among the documents or inside them."""
+    while parts:
+        yield_point()
+        inside: list[Json] = []
+        for part in parts:
+            if (kind := type(part)) is list:
+                inside += part
+            elif kind is dict:
+                inside += part.values()
+            elif kind is int and not INT_MIN <= part <= INT_MAX:
+                return True
+        parts = inside
+    return False
 
 
 def _as_meant(document: Json, place: Place) -> Json:

@@ -50,6 +50,16 @@ def release(number: int) -> None:
     merged.wait(number)
 
 
+def waiting_for(content, key="id", path="data", **options):
+    event = Event("news", content, **options)
+
+    @workflow(name="read")
+    def read() -> content:
+        return event.wait("a")
+
+    return read, Webhook("feed", event, signature="standard", key=key, content=path)
+
+
 def payment(order="a", amount=5, **more):
     return {"type": "paid", "data": {"order": order, "amount": amount, **more}}
 

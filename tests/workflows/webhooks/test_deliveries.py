@@ -38,7 +38,17 @@ from konik.statemachine.rejection import Code
 from konik.testing import Cluster
 from konik.testing.engine import Engine
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.webhooks.shop import Payment, bank, buy, deliveries, is_stored, payment, refund, states
+from tests.workflows.webhooks.shop import (
+    Payment,
+    bank,
+    buy,
+    deliveries,
+    is_stored,
+    payment,
+    refund,
+    states,
+    waiting_for,
+)
 
 MONTH = timedelta(days=30)
 
@@ -46,16 +56,6 @@ MONTH = timedelta(days=30)
 @pytest.fixture
 def kit():
     return Cluster(buy, refund)
-
-
-def waiting_for(content, key="id", path="data", **options):
-    event = Event("news", content, **options)
-
-    @workflow(name="read")
-    def read() -> content:
-        return event.wait("a")
-
-    return read, Webhook("feed", event, signature="standard", key=key, content=path)
 
 
 def test_one_address_serves_several_types(kit):
