@@ -36,7 +36,7 @@ class FileStore:
     ) -> None:
         self._configured = location
         self._bytes_max = bytes_max
-        self._spool = spool
+        self.spool = spool
         self._requests = requests
         self._transfers = transfers
         self._uploads = 0
@@ -48,7 +48,7 @@ class FileStore:
         """Refuses an upload that cannot succeed, before its body is read."""
         _ = self._location
         self._check_size(size)
-        self._spool.require_space(size)
+        self.spool.require_space(size)
 
     def _check_size(self, size: int) -> None:
         if size > self._bytes_max:
@@ -63,7 +63,7 @@ class FileStore:
         self._transfers.add_current()
         self._uploads += 1
         try:
-            async with self._spool.received(self._limited(chunks)) as upload:
+            async with self.spool.received(self._limited(chunks)) as upload:
                 return await self._write(owner, upload), upload.size
         finally:
             self._uploads -= 1

@@ -1,6 +1,6 @@
 """A request to the public listener, before and after its verification."""
 
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -48,11 +48,11 @@ class PublicRequest:
     """It is closed at the end of the response."""
     is_verified: bool = False
 
-    async def unverified_body(self) -> bytes:
-        """Returns the body as it was sent, for checking its signature."""
+    def unverified_body(self, bytes_max: int) -> AsyncIterator[bytes]:
+        """Yields the body as it was sent, for checking its signature. Only the `budgets` may keep it."""
         if bodies.is_gzip(self.request):  # A few bytes would cost as much as a large body.
             raise Problem.of(Code.INVALID_ARGUMENT, "send the body uncompressed", HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
-        return await self.services.budgets.bodies.read(bodies.limited(self.request, BODY_BYTES_MAX))
+        return bodies.limited(self.request, bytes_max)
 
     async def verified(self, tenant: str, caller: CallerIdentity, form: str = "") -> HttpExchange:
         """Moves the request to the budget of its caller, or of a guest's `form`. The exchange has no body yet."""

@@ -3,53 +3,59 @@
 import hmac
 import re
 from base64 import b64encode
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from hashlib import sha256
+from collections.abc import AsyncIterable, AsyncIterator, Mapping, Sequence
 from typing import Final
 
-from konik.api.programs.webhook_routes import at
 from konik.server.http.plain.responses import Problem
 from konik.statemachine.rejection import Code
-from konik.statemachine.values.text import json_text
 
 TOLERANCE_SECONDS: Final = 300
 """That of the providers' libraries. A retry is signed again, with a new timestamp."""
 
 
-def verified_id(scheme: str, keys: Sequence[bytes], headers: Mapping[str, str], body: bytes, now_s: float) -> str:
-    """Returns a digest of what a delivery's repetitions share. Raises Problem unless one signature fits one key."""
-    id = body  # GitHub signs neither its id nor a time.
-    timestamp = None
-    if scheme == "standard":
-        id = headers.get("webhook-id", "").encode("latin-1")
-        timestamp = headers.get("webhook-timestamp", "")
-        signed = b".".join((id, timestamp.encode("latin-1"), body))
-        given = re.findall(r"(?:^| )v1,(\S+)", headers.get("webhook-signature", "")) if id else []
-    elif scheme == "stripe":
-        items = [item.strip().partition("=") for item in headers.get("stripe-signature", "").split(",")]
-        timestamp = next((value for name, _, value in items if name == "t"), "")
-        signed = timestamp.encode("latin-1") + b"." + body
-        given = [value for name, _, value in items if name == "v1"]
-    else:
-        signed = body
-        given = re.findall(r"^sha256=(.+)", headers.get("x-hub-signature-256", ""))
-    if not given:
-        raise Problem.of(Code.UNAUTHENTICATED, f"the request has no {scheme} signature")
-    digests = [hmac.digest(key, signed, "sha256") for key in keys]
-    expected = [b64encode(digest) if scheme == "standard" else digest.hex().encode() for digest in digests]
-    if not any(hmac.compare_digest(right, text.encode("latin-1")) for right in expected for text in given):
-        raise Problem.of(Code.UNAUTHENTICATED, "the signature is wrong. Compare the sender's secret with the node's")
-    if timestamp is not None and not (
-        re.fullmatch("[0-9]{1,12}", timestamp) and abs(now_s - int(timestamp)) <= TOLERANCE_SECONDS
-    ):
-        raise Problem.of(Code.UNAUTHENTICATED, "the timestamp is more than 5 minutes from the node's clock")
-    return sha256(_stripe_id(body) if scheme == "stripe" else id).hexdigest()
+class Signature:
+    """The signatures of one request. Each method raises Problem."""
 
+    def __init__(self, scheme: str, keys: Sequence[bytes], headers: Mapping[str, str], now_s: float) -> None:
+        self._scheme = scheme
+        self._now_s = now_s
+        self._timestamp: str | None = None
+        self.id = b""
+        """The delivery's id, if the signature covers one. GitHub signs neither its id nor a time."""
+        signed = b""
+        if scheme == "standard":
+            self.id = headers.get("webhook-id", "").encode("latin-1")
+            self._timestamp = headers.get("webhook-timestamp", "")
+            signed = self.id + b"." + self._timestamp.encode("latin-1") + b"."
+            self._given = re.findall(r"(?:^| )v1,(\S+)", headers.get("webhook-signature", "")) if self.id else []
+        elif scheme == "stripe":
+            items = [item.strip().partition("=") for item in headers.get("stripe-signature", "").split(",")]
+            self._timestamp = next((value for name, _, value in items if name == "t"), "")
+            signed = self._timestamp.encode("latin-1") + b"."
+            self._given = [value for name, _, value in items if name == "v1"]
+        else:
+            self._given = re.findall(r"^sha256=(.+)", headers.get("x-hub-signature-256", ""))
+        if not self._given:
+            raise Problem.of(Code.UNAUTHENTICATED, f"the request has no {scheme} signature")
+        self._hashes = [hmac.new(key, signed, "sha256") for key in keys]
 
-def _stripe_id(body: bytes) -> bytes:
-    """The bodies of an event's retries can differ."""
-    with suppress(ValueError):
-        if isinstance(id := at(json_text.parse(body.decode()), "id"), str):
-            return id.encode()
-    return body
+    async def hashing(self, body: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
+        """Passes the body on, and hashes it as it arrives."""
+        async for chunk in body:
+            for running in self._hashes:
+                running.update(chunk)
+            yield chunk
+
+    def verify(self) -> None:
+        """Requires that one signature fits one key. Call it after the whole body."""
+        digests = [running.digest() for running in self._hashes]
+        expected = [b64encode(digest) if self._scheme == "standard" else digest.hex().encode() for digest in digests]
+        if not any(hmac.compare_digest(right, text.encode("latin-1")) for right in expected for text in self._given):
+            raise Problem.of(
+                Code.UNAUTHENTICATED, "the signature is wrong. Compare the sender's secret with the node's"
+            )
+        if self._timestamp is not None and not (
+            re.fullmatch("[0-9]{1,12}", self._timestamp)
+            and abs(self._now_s - int(self._timestamp)) <= TOLERANCE_SECONDS
+        ):
+            raise Problem.of(Code.UNAUTHENTICATED, "the timestamp is more than 5 minutes from the node's clock")

@@ -1,9 +1,9 @@
 """The route of webhooks. It answers 200 only when the delivery is committed."""
 
 import time
+from hashlib import sha256
 from http import HTTPStatus
-from typing import Final
-from urllib.parse import unquote_to_bytes
+from typing import IO, Final
 
 from starlette.requests import ClientDisconnect
 from starlette.responses import Response
@@ -17,19 +17,26 @@ from konik.api.pb.webhooks_pb2 import (
 )
 from konik.api.programs import webhook_routes
 from konik.api.programs.http_routes import JsonRoute
+from konik.api.programs.webhook_bodies import STORED_BYTES_MAX
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations import requests, webhook_secrets
 from konik.server.http.plain import dispatch
+from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, no_content, success
-from konik.server.http.public import signatures
+from konik.server.http.public import webhook_reader
 from konik.server.http.public.requests import PublicRequest
+from konik.server.http.public.signatures import Signature
+from konik.statemachine import limits
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
-from konik.statemachine.queries.webhook_payloads import route_of
 from konik.statemachine.rejection import Code, not_found
 from konik.statemachine.security.identity import CallerIdentity
 from konik.statemachine.storage.tables import webhook_def_key
 
 DELIVER: Final = JsonRoute("POST", webhook_routes.PATH, (200, 204))
+BODY_BYTES_MAX: Final = 25 << 20
+"""GitHub sends nothing larger."""
+
+assert STORED_BYTES_MAX == limits.OBJECT_BYTES_MAX, "DeliverWebhook must take exactly the bodies that get no excerpt"
 
 
 async def deliver(request: PublicRequest) -> Response:
@@ -63,17 +70,50 @@ async def _stored(request: PublicRequest, webhook: WebhookDef) -> WebhookDeliver
     if not keys:
         raise Problem.of(Code.UNAVAILABLE, f"this node has no secret for the webhook: {problem}")
     headers = request.request.headers
-    body = await request.unverified_body()
-    id = signatures.verified_id(webhook.signature, keys, headers, body, time.time())
-    exchange = await request.verified(webhook.tenant, CallerIdentity(WEBHOOK_PREFIX + webhook.name, is_webhook=True))
-    delivery = DeliverWebhookRequest(name=webhook.name, id=id, body=body, is_signed=True)
-    if webhook.signature == "github":
-        delivery.github_event = headers.get("x-github-event", "")
-        if body.startswith(b"payload="):  # The signature covers this, and not the content type.
-            delivery.body = unquote_to_bytes(body.removeprefix(b"payload=").replace(b"+", b" "))
-    # An unwanted body stays out of the log. Only the leader can confirm that no deploy has just added its route.
-    if route_of(webhook, delivery.body, delivery.github_event) is None:
-        current = WebhookList.FromString(await exchange.ask("ListWebhooks", ListWebhooksRequest(name=webhook.name)))
-        if not any(route_of(latest, delivery.body, delivery.github_event) for latest in current.results):
-            return WebhookDelivery(state=WebhookDelivery.IGNORED)
+    signature = Signature(webhook.signature, keys, headers, time.time())
+    github_event = headers.get("x-github-event", "") if webhook.signature == "github" else ""
+    budgets = request.services.budgets
+    chunks = signature.hashing(request.unverified_body(BODY_BYTES_MAX))
+    async with budgets.received(chunks, STORED_BYTES_MAX, request.services.files.spool) as body:
+        signature.verify()
+        exchange = await request.verified(
+            webhook.tenant, CallerIdentity(WEBHOOK_PREFIX + webhook.name, is_webhook=True)
+        )
+        if isinstance(body, bytes):
+            digest = sha256(body)
+            delivery = await _whole(exchange, webhook, body, github_event)
+        else:
+            digest = body.sha256
+            delivery = await _excerpt(exchange, webhook.name, body.file, github_event)
+    if delivery is None:  # An unwanted body stays out of the log.
+        return WebhookDelivery(state=WebhookDelivery.IGNORED)
+    id = delivery.id or (sha256(signature.id) if signature.id else digest).hexdigest()
+    delivery.MergeFrom(DeliverWebhookRequest(name=webhook.name, id=id, github_event=github_event, is_signed=True))
     return WebhookDelivery.FromString(await exchange.run("DeliverWebhook", delivery))
+
+
+async def _whole(
+    exchange: HttpExchange, webhook: WebhookDef, body: bytes, github_event: str
+) -> DeliverWebhookRequest | None:
+    if (delivery := await webhook_reader.read_whole(webhook, body, github_event)) is not None:
+        return delivery
+    # Only the leader can confirm that no deploy has just added its route.
+    current = await _current(exchange, ListWebhooksRequest(name=webhook.name))
+    if current is None or current.routes == webhook.routes:
+        return None
+    return await webhook_reader.read_whole(current, body, github_event)
+
+
+async def _excerpt(
+    exchange: HttpExchange, name: str, body: IO[bytes], github_event: str
+) -> DeliverWebhookRequest | None:
+    if (current := await _current(exchange, ListWebhooksRequest(name=name, with_selections=True))) is None:
+        return None
+    if not current.selections:
+        message = "a body of over 1 MB needs version 9 of the state machine. Finish the cluster's upgrade"
+        raise Problem.of(Code.UNAVAILABLE, message)
+    return await webhook_reader.read_excerpt(current, body, github_event)
+
+
+async def _current(exchange: HttpExchange, request: ListWebhooksRequest) -> WebhookDef | None:
+    return next(iter(WebhookList.FromString(await exchange.ask("ListWebhooks", request)).results), None)

@@ -17,6 +17,7 @@ from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL, UNKNOWN_OUTCOM
 from konik.cluster.gateway.webhook_refusals import WebhookRefusals
 from konik.server.http.capacity import UNLIMITED
 from konik.server.http.plain.responses import Problem
+from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.public.budgets import Budgets
 from konik.server.http.public.listener import PublicRoutes
 from konik.server.http.public.requests import PublicServices
@@ -25,7 +26,7 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.webhooks.shop import buy, deliveries, is_stored, refund, release, states
+from tests.workflows.webhooks.shop import buy, deliveries, is_stored, payment, refund, release, states
 from tests.workflows.webhooks.signatures import BODY, OTHER, SECRET, standard
 
 GITHUB_SECRET = "It's a Secret to Everybody"
@@ -38,9 +39,9 @@ class Node(Gateway):
         self.folder, self.refusal, self.asked, self.stale_view = folder, None, 0, None
         self.webhook_refusals = WebhookRefusals("node")
         self.partitions = SimpleNamespace(config=SimpleNamespace(node="node"), replica=lambda number, node: self)
-        self._routes = PublicRoutes(
-            PublicServices(self, SimpleNamespace(webhook_secrets=folder, url=""), None, UNLIMITED, Budgets(1 << 20))
-        )
+        settings = SimpleNamespace(webhook_secrets=folder, url="")
+        files = SimpleNamespace(spool=UploadSpool(folder, lambda: 0))
+        self._routes = PublicRoutes(PublicServices(self, settings, files, UNLIMITED, Budgets(1 << 20)))
         for name, secret in (("bank", SECRET), ("stripe", SECRET), ("github", GITHUB_SECRET)):
             (folder / f"default.{name}").write_text(secret)
 
@@ -108,7 +109,7 @@ def test_an_unverified_request_gets_401_and_reaches_neither_the_leader_nor_the_l
     wrong.append(right | {"webhook-signature": right["webhook-signature"].replace("v1,", "v1a,")})
     assert {node.send("bank", BODY, headers) for headers in wrong} == {401}
     assert (node.send("none", BODY, right), node.send("bank", BODY, right, "none")) == (404, 404)
-    assert node.send("bank", " " * (2 << 20), right) == 413
+    assert [node.send("bank", " " * size, right) for size in (2 << 20, 26 << 20)] == [401, 413]
     assert (node.asked, tuple(capsys.readouterr())) == (0, ("", ""))
 
 
@@ -221,6 +222,18 @@ def test_a_github_delivery_is_known_by_its_body(node, encode):
     assert {node.send("github", body, github(body, "pull_request") | {"X-GitHub-Delivery": id}) for id in "ab"} == {200}
     assert states(node.kit.engine, "github") == ["WAITING"]
     assert is_stored(node.kit.engine, "7 + ä")
+
+
+@pytest.mark.slow
+def test_of_a_large_body_only_the_selected_parts_enter_the_log(node):
+    unread = ["marker ä" + "a" * 100] * 10_000
+    paid = json.dumps(payment(files=unread))
+    unwanted = json.dumps({"type": "disputed", "files": unread})
+    form = urlencode({"payload": json.dumps({"files": unread, "number": 7, "pull_request": {"merged": True}})})
+    assert [node.send("bank", body, standard(body)) for body in (paid, unwanted)] == [200, 204]
+    assert node.send("github", form, github(form, "pull_request")) == 200
+    assert (node.kit.start(buy, "a").result, node.kit.start(release, 7).status) == (5, "COMPLETED")
+    assert len(node.logged) == 2 and not any(b"marker" in request for request in node.logged)
 
 
 def test_a_refusal_is_freed_without_the_garbage_collector(node):

@@ -5,6 +5,8 @@ import asyncio
 import pytest
 
 from konik.server.http.plain.responses import Problem
+from konik.server.http.plain.spool import UploadSpool
+from konik.server.http.public import budgets
 from konik.server.http.public.budgets import ARRIVING_BYTES_MAX, BURST_SECONDS, WAIT_SECONDS_MAX, ArrivingBodies, Rate
 from tests.virtual_loop import VirtualLoop
 
@@ -51,3 +53,25 @@ async def test_the_oldest_or_largest_body_gives_way_to_a_new_one(count_max, size
         task.cancel()
     await asyncio.wait(stalled)
     assert bodies._bytes == 0
+
+
+@pytest.mark.parametrize(("limit", "most"), [("SPOOLED_BYTES_MAX", 25), ("SPOOLED_BODIES_MAX", 2)])
+@pytest.mark.asyncio
+async def test_the_slowest_spooled_body_gives_way_and_a_complete_one_never(monkeypatch, tmp_path, limit, most):
+    monkeypatch.setattr(budgets, limit, most)
+    bodies, spool = budgets.SpooledBodies(), UploadSpool(tmp_path, lambda: 0)
+
+    async def size_of(chunks):
+        async with bodies.received(chunks, spool) as spooled:
+            return len(spooled.file.read())
+
+    async with bodies.received(body(bytes(10)), spool):
+        stalled = asyncio.create_task(size_of(body(bytes(10), stalls=True)))
+        await asyncio.sleep(0.01)
+        assert await size_of(body(bytes(10))) == 10
+        with pytest.raises(Problem, match="too many requests are arriving"):
+            await stalled
+        async with bodies.received(body(bytes(10)), spool):
+            with pytest.raises(Problem, match="too many requests are arriving"):
+                await size_of(body(bytes(10)))
+    assert not bodies._transfers
