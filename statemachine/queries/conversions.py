@@ -108,7 +108,13 @@ def _versions(reader: Reader, name: str, inputs: list[str]) -> tuple[Plan, Plan]
     return plan, plan
 
 
-@query("ConvertEvent", ConvertEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id")
+@query(
+    "ConvertEvent",
+    ConvertEventRequest,
+    (ACL_EXTERNAL_EVENT, RUN),
+    "external_event_def_id",
+    traits=Traits(may_pause=True),
+)
 def convert_event(reader: Reader, request: ConvertEventRequest) -> VariableValue:
     """Raises NOT_FOUND, or INVALID_ARGUMENT if the content fits none of the types that the receivers give it."""
     name = request.external_event_def_id.name

@@ -30,7 +30,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.queries.shared.lookups import require_natural
-from konik.statemachine.registry import query
+from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import revisions
@@ -130,7 +130,9 @@ def _within_limit(subject: str) -> Iterator[None]:
         raise failed_precondition(f"{subject} cannot be described: {error}. Use fewer or smaller types") from None
 
 
-@query("CheckEvent", CheckEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id")
+@query(
+    "CheckEvent", CheckEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id", traits=Traits(may_pause=True)
+)
 def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
     """Raises NOT_FOUND, or INVALID_ARGUMENT if the content fits none of the types that the receivers give it."""
     name = request.external_event_def_id.name

@@ -149,12 +149,12 @@ def _union(first: Json, second: Json) -> Json:
 
 def _known_part(document: Json, place: Place) -> Json:
     """Keeps another spelling of a missing field, so that the conversion refuses it instead of using the default."""
-    if not isinstance(document, list | dict):
+    if type(document) not in _CONTAINERS or document == []:
         return document
     yield_point()
     if (shared := place.of_all_parts(document)) is not None:
         parts = document if isinstance(document, list) else document.values()
-        if shared.is_open or _CONTAINERS.isdisjoint(map(type, parts)):
+        if shared.is_open or _CONTAINERS.intersection(map(type, parts)) <= shared.open_containers:
             return document
     if isinstance(document, list):
         return [_known_part(item, shared or place.inner(index)) for index, item in enumerate(document)]

@@ -38,6 +38,8 @@ from konik.statemachine.yielding import with_yield_points, yield_point
 
 ANY_TYPE: Final = TypeDefinition()
 
+_ITEMS_PER_YIELD: Final = 256
+
 _PRIMITIVES: Final[dict[int, tuple[type, str]]] = {
     BOOL: (bool, "true or false"),
     BYTES: (str, "bytes in Base64"),
@@ -189,7 +191,8 @@ class Conversion:
                 return self._array(document, declared.inline_array_def.array_type, place, path)
             case str(kind), _:
                 self.wrong[path] = "a list" if kind == "inline_array_def" else "an object"
-                document = self._emptied(document)
+                if self._is_quick:
+                    return VariableValue()  # Its parts cannot change the verdict.
         return _by_class(self._respelt(document, place, path))
 
     def _primitive(self, document: Json, kind: int, place: Place, path: str) -> VariableValue:
@@ -198,16 +201,15 @@ class Conversion:
         if kind == JSON_OBJ and place.types and not place.has(AnyType):  # A root model can be any JSON.
             return VariableValue(json_obj=_ENCODER.encode(self._respelt(document, place, path)))
         cls, expected = _PRIMITIVES[kind]
-        document = self._respelt(document if type(document) is cls else self._emptied(document), place, path)
+        if self._is_quick and type(document) in (list, dict) and type(document) is not cls:
+            self.wrong[path] = expected
+            return VariableValue()  # Its parts cannot change the verdict.
+        document = self._respelt(document, place, path)
         if type(document) is cls:
             with suppress(ValueError, OverflowError, Raised, LimitExceeded):
                 return _from_text(str(document), kind) if cls is str else _by_class(document)
         self.wrong[path] = expected
         return _by_class(document)
-
-    def _emptied(self, refused: Json) -> Json:
-        """Returns what stands for a document of the wrong class. The parts of a container cannot change the verdict."""
-        return type(refused)() if self._is_quick and isinstance(refused, list | dict) else refused
 
     def _until_refused[T](self, parts: Iterable[T]) -> Iterable[T]:
         """Ends a long collection once the refusal could not list another of its parts."""
@@ -255,7 +257,6 @@ class Conversion:
 
         It does not change the document, which may be converted for another type too.
         """
-        yield_point()
         kind = type(document := _as_meant(document, place))
         if kind is list:
             return self._respelt_list(document, place, path) if document else document
@@ -277,10 +278,13 @@ class Conversion:
         shared = place.of_all_parts(items)
         if shared is not None and self._keep_their_spelling(items, shared):
             return items
-        return [
-            item if type(item) is str else self._respelt(item, shared or place.inner(index), f"{path}/{index}")
-            for index, item in enumerate(items)
-        ]
+        respelt = items.copy()
+        for index, item in enumerate(items):
+            if type(item) is not str:
+                respelt[index] = self._respelt(item, shared or place.inner(index), f"{path}/{index}")
+            if not index % _ITEMS_PER_YIELD:
+                yield_point()
+        return respelt
 
     def _respelt_object(self, members: dict[str, Json], place: Place, path: str) -> dict[str, Json]:
         self._has_met_union |= len(place.types) > 1
@@ -293,6 +297,7 @@ class Conversion:
         members = members | dict.fromkeys(place.omitted_nones(members) if len(members) < len(fields) else ())
         for key, member in members.items():
             if type(member) is not str:  # The key of a dict may be masked.
+                yield_point()
                 field = keys.get(key, key)
                 inner = pointer(path, key if field in fields else "*")
                 members[key] = self._respelt(member, place.inner(field), inner)
@@ -301,7 +306,7 @@ class Conversion:
     def _keep_their_spelling(self, parts: Collection[Json], place: Place) -> bool:
         """Recognises the usual parts of one place without a call for each. False means that they need `_respelt`."""
         if not place.is_open:
-            kinds = set(map(type, parts))
+            kinds = set(map(type, parts)) - place.open_containers
             is_plain = kinds <= ({str, bool, int} if place.is_integer else {str, bool, int, _Fraction})
             if not is_plain or place.has(DecimalType):
                 return False

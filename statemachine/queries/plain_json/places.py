@@ -168,6 +168,13 @@ class Place:
         records = (of for of in self.types if type(of) is RecordType and of.cls.library == "namedtuple")
         return max([0, *tuples, *(len(of.format.fields) for of in records)])
 
+    @cached_property
+    def open_containers(self) -> set[type]:
+        """The classes of the containers about whose parts its types say nothing."""
+        has_open_items = not self.positions and self.inner(0).is_open
+        has_open_members = not self.fields and len(self.types) <= 1 and self.other_members.is_open
+        return {kind for kind, is_open in ((list, has_open_items), (dict, has_open_members)) if is_open}
+
     def of_all_parts(self, container: list[Json] | dict[str, Json]) -> Place | None:
         """Returns the place that all items or members of the container have, or None if their places can differ."""
         if not self._shares:

@@ -114,7 +114,7 @@ def test_a_corrected_declaration_needs_the_body_again(small_limit):
     assert (kit.start(new).result.cents, kit.incidents(), len(deliveries(kit.engine, "feed"))) == (5, [], 1)
 
 
-@pytest.mark.parametrize("kind", [int, Commit, Counts, dict[str, int]])
+@pytest.mark.parametrize("kind", [int, Commit, Counts, dict[str, int], list[int], list[Commit]])
 def test_the_parts_of_a_wrong_body_are_not_converted_one_by_one(monkeypatch, kind):
     calls = []
     for owner, name in (incoming, "_as_meant"), (places.Place, "_add"):
