@@ -98,7 +98,7 @@ class Payload:
     @cached_property
     def _exact(self) -> Json:
         """Its numbers have all their digits."""
-        return None if self._strict is None else incoming.parse_valid(self._body.decode())
+        return incoming.with_all_digits(self._strict, self._body.decode())
 
 
 def selection_of(reader: Reader, route: WebhookRoute) -> WebhookSelection:

@@ -39,6 +39,7 @@ from konik.statemachine.yielding import with_yield_points, yield_point
 ANY_TYPE: Final = TypeDefinition()
 
 _ITEMS_PER_YIELD: Final = 256
+_NUMBER_OUTLINE: Final = bytes.maketrans(b"123456789eE", b"000000000..")
 
 _PRIMITIVES: Final[dict[int, tuple[type, str]]] = {
     BOOL: (bool, "true or false"),
@@ -74,18 +75,25 @@ def parse(meter: WorkMeter, text: str) -> Json:
     """An empty string is null. Raises INVALID_ARGUMENT."""
     meter.spend(work_of_parsing(text))
     try:
-        return None if json_text.parse(text) is None else parse_valid(text)
+        return with_all_digits(json_text.parse(text), text)
     except ValueError as error:
         cause = error.__cause__ if isinstance(error.__cause__, json.JSONDecodeError) else error
         raise invalid(f"the body is not valid JSON: {cause}") from None
 
 
-def parse_valid(text: str) -> Json:
-    """Like `parse`, for JSON that `json_text.parse` has accepted. It counts no work."""
+def with_all_digits(document: Json, text: str) -> Json:
+    """Takes what `json_text.parse` has returned, and parses the text again if it may have rounded a number."""
     yield_point()
-    document: Json = _DECODER.decode(text)
+    if _may_have_floats(text):
+        document = _DECODER.decode(text)
     yield_point()
     return document
+
+
+def _may_have_floats(text: str) -> bool:
+    """An integer beyond 64 bits is parsed as a float too."""
+    outline = text.encode(errors="replace").translate(_NUMBER_OUTLINE)
+    return b"0." in outline or b"0" * len(str(INT_MAX)) in outline
 
 
 def work_of_parsing(text: str) -> int:

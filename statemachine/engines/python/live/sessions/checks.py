@@ -1,8 +1,9 @@
 """Checks an input, an answer or an event with the codec of the version that will read it."""
 
 import json
+import sys
 from collections.abc import Iterable, Mapping
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
@@ -23,8 +24,11 @@ from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.values import work
 from konik.statemachine.values.value import has_asterisks
+from konik.statemachine.yielding import with_yield_points, yield_point
 
 SMALLER_RESULT: Final = "a smaller result"
+
+_NUMBER_OUTLINE: Final = bytes.maketrans(b"123456789E", b"000000000e")
 
 
 def of_answer(
@@ -178,7 +182,11 @@ def _run(
 def _rounded(context: Context, values: Iterable[VariableValue]) -> set[float]:
     """Returns the numbers in JSON that `ingest` has accepted whose digits a float does not keep."""
     numbers = set[str]()
+    note = with_yield_points(numbers.add)
     for text in filter(None, (each.json_obj or each.json_arr for each in values)):
         context.spend(work.PER_PART * work.json_elements(text))
-        json.loads(text, parse_float=numbers.add, parse_int=numbers.add)
-    return {float(each) for each in numbers if not is_kept_by_float(each)}
+        outline = text.encode().translate(_NUMBER_OUTLINE, b".")
+        if b"0e" in outline or b"0" * sys.float_info.dig in outline:  # A float keeps any other number.
+            yield_point()
+            json.loads(text, parse_float=note, parse_int=note)
+    return {float(each) for each in filterfalse(with_yield_points(is_kept_by_float), numbers)}
