@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable
 
 from scripts.benchmark.parts import (
+    computations,
     corners,
     disk,
     encryption,
@@ -41,6 +42,7 @@ PARTS: dict[str, Part] = {
     "warm-up": sizes.warm_up_again,
     **DEFAULT,
     "partitions": features.partitions,
+    "computations": computations.computations,
     "corners": corners.corners,
     "encryption": encryption.encryption,
     "inbox": inbox.inbox,

@@ -49,6 +49,8 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
     return failure
 
 
+LIMIT_EXCEEDED: Final = "LimitExceeded"
+
 REWOUND: Final = "%Rewound"
 """The class of `rewound`. No Python class can have this name."""
 
@@ -217,12 +219,12 @@ def terminated(reason: str) -> Failure:
 
 
 def is_limit(failure: Failure) -> bool:
-    return "LimitExceeded" in failure.classes
+    return LIMIT_EXCEEDED in failure.classes
 
 
 def limit_exceeded(text: str, name: str = "VAR_ERROR") -> Failure:
     """The default name blames the workflow's own code, so a rescue could not repeat a step."""
-    return _make(name, f"LimitExceeded: {text}", ("LimitExceeded", "BaseException"), text)
+    return _make(name, f"LimitExceeded: {text}", (LIMIT_EXCEEDED, "BaseException"), text)
 
 
 def value_error(text: str) -> Failure:

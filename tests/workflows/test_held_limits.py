@@ -112,7 +112,10 @@ def test_a_rescue_does_not_compute_all_of_it_in_one_transaction(monkeypatch):
 
 @workflow
 def too_long(size: int) -> int:
-    return len([charge()] * size)
+    try:
+        return len([charge()] * size)
+    except BaseException:
+        return -1
 
 
 @workflow

@@ -177,6 +177,8 @@ def _advice(page: Page) -> list[str]:
         return [*held, escape(f"It is paused. `konik resume {id}` continues it.")]
     if held:
         return held
+    if run.computation:
+        return ["Its code is in a long computation, or waits for its turn to compute."]
     if any(reason.HasField("interrupted") for reason in main.halt_reasons):
         return [escape(_while_interrupted(page))]
     return ["It was aborted, and is still running."] if main.aborted else []

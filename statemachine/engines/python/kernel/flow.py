@@ -13,8 +13,10 @@ from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.api.programs.steps.kinds import Kind
+from konik.statemachine import version
 from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 
 type Advance = tuple[NodePlan, Failure | None, NodePlan | None]
@@ -76,8 +78,18 @@ def edges_for_late_undo(plan: Plan, node: NodePlan) -> list[FailureEdge]:
 
 
 def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
-    """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`."""
-    return bool(matching(plan.programs.clauses[thread_spec].around(node), failure))
+    """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`.
+
+    Python has no such limits, so a clause for every exception is not meant for one, and does not prevent its hold.
+    """
+    edges = matching(plan.programs.clauses[thread_spec].around(node), failure)
+    if holds_limit(plan, failure):
+        return any(failures.LIMIT_EXCEEDED in edge.classes for edge in edges)
+    return bool(edges)
+
+
+def holds_limit(plan: Plan, failure: Failure) -> bool:
+    return failures.is_limit(failure) and version.LARGE_RUNS.is_in(plan.programs.module.definitions.language)
 
 
 def deferring_edge(plan: Plan, thread_spec: str, node: NodePlan, failure: Failure) -> FailureEdge | None:

@@ -80,9 +80,7 @@ def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> 
 
 def _awaits_deploy(plan: Plan, node: NodePlan, failure: Failure) -> bool:
     """Returns whether only other code can cure the failure, so that every version holds it."""
-    if failures.is_limit(failure):
-        return version.LARGE_RUNS.is_in(plan.programs.module.definitions.language)
-    return placeholders.is_missing_child(node, failure)
+    return flow.holds_limit(plan, failure) or placeholders.is_missing_child(node, failure)
 
 
 def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
