@@ -45,7 +45,7 @@ class Kind(StrEnum):
     SEARCHES = "searches"
     STREAMS = "streams"
     PROGRAMS = "programs"
-    """Runs that compute until they reach the fuel limit."""
+    """Runs that only compute."""
 
 
 async def _run(wire: RawClient, node: str, workflow: str) -> None:
@@ -69,7 +69,7 @@ async def _poll(wire: RawClient, node: str, _: str) -> None:
 
 
 async def _compute(wire: RawClient, node: str, _: str) -> None:
-    """Starts a run that exhausts its fuel, and waits until it has failed."""
+    """Starts a run that only computes, and waits for its end."""
     request = burn.request("flood")
     run = WfRun.FromString(await wire.call(node, "RunWf", request.SerializeToString()))
     while run.status == LHStatus.RUNNING:

@@ -58,8 +58,8 @@ SCALING = {"loop": loop, "append": append, "undo": loop_with_undo, "parallel": f
 
 @workflow(name="bench-burn")
 def burn(key: str) -> None:
-    """Computes until its fuel runs out, which fails the run."""
-    while True:
+    """Computes for almost a million units of fuel, which every release allows."""
+    for _ in range(25_000):
         key = key[::-1]
 
 

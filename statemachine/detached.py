@@ -29,7 +29,7 @@ _KEY: Final = keys.META + b"detached"
 _PAIRS_PER_READ: Final = 16
 
 
-class _Source:
+class _ReadState:
     """The state under the work. It notes what is read, and keeps no scan of the store open."""
 
     def __init__(self, view: View) -> None:
@@ -73,7 +73,7 @@ class _Source:
         self.view.write(changes)
 
 
-class _Work[T]:
+class _Detached[T]:
     def __init__(self, reader: Reader, view: View, work: Callable[[Context], T], given: object) -> None:
         self.context = reader.sibling(view)
         self.context.on_progress = self._on_progress
@@ -111,9 +111,9 @@ def _given(context: Context, record: DetachedWork) -> object:
     return record.purpose, record.time_ms, context.identity, context.plans.generation
 
 
-class _Command[T](_Work[T]):
+class _DetachedCommand[T](_Detached[T]):
     def __init__(self, context: Context, work: Callable[[Context], T], record: DetachedWork) -> None:
-        self.source = _Source(context.txn)
+        self.source = _ReadState(context.txn)
         super().__init__(context, self.source, work, _given(context, record))
         self.context.now_ms = record.time_ms
         self._is_stale = False
@@ -147,11 +147,11 @@ def command[T](context: Context, purpose: bytes, position: bytes | None, work: C
     is_moving = position is None or (is_own and record.position != position)
     if is_moving or not is_own:
         record = DetachedWork(purpose=purpose, position=position, time_ms=context.now_ms)
-    paused: _Command[T] | None = context.plans.paused.pop(_KEY, None) if is_own else None
+    paused: _DetachedCommand[T] | None = context.plans.paused.pop(_KEY, None) if is_own else None
     if paused is not None and not paused.is_valid(context, record):
         paused.close()
         paused = None
-    current = paused or _Command(context, work, record)
+    current = paused or _DetachedCommand(context, work, record)
     current.source.view = context.txn
     context.lend(current.context)
     result = current.resume(context, UNLIMITED if is_moving else record.spent + fuel)
@@ -171,9 +171,9 @@ def command[T](context: Context, purpose: bytes, position: bytes | None, work: C
     return None
 
 
-class _Query[T](_Work[T]):
+class _DetachedQuery[T](_Detached[T]):
     def __init__(self, reader: Reader, home: bytes, work: Callable[[Context], T], given: object) -> None:
-        self.source = _Source(reader.txn)
+        self.source = _ReadState(reader.txn)
         self._home = home
         self._earlier = Transaction(self.source)
         """Has the first values of the keys that have changed since the first slice."""
@@ -189,17 +189,17 @@ class _Query[T](_Work[T]):
 def query[T](reader: Reader, home: bytes, purpose: bytes, given: object, work: Callable[[Context], T]) -> T | None:
     """Like `command`. `home` is the prefix of the run's home. The work starts over if `given` is not the same."""
     plans, key = reader.plans, keys.WF_RUN + purpose
-    paused: _Query[Any] | None = plans.paused.pop(key, None)
+    paused: _DetachedQuery[Any] | None = plans.paused.pop(key, None)
     if paused is not None and not paused.can_resume(given):
         paused.close()
         paused = None
-    current = paused or _Query(reader, home, work, given)
+    current = paused or _DetachedQuery(reader, home, work, given)
     current.source.view = reader.txn
     result: T | None = current.resume(reader, current.spent + limits.FUEL_PER_DETACHED_SLICE)
     if result is not None:
         current.close()
         return result
-    queries = [each for each in plans.paused.values() if isinstance(each, _Query)]
+    queries = [each for each in plans.paused.values() if isinstance(each, _DetachedQuery)]
     if len(queries) >= limits.UNFINISHED_QUERIES_MAX:
         plans.drop(queries[0])
     plans.keep(key, current)

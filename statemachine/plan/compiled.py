@@ -22,7 +22,7 @@ from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.task_options import POLICY
-from konik.statemachine.programs.meter import SMALL, Capacity, capacity_of
+from konik.statemachine.programs.meter import SMALL, RunCapacity, capacity_of
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version.released.untyped.programs import UntypedPrograms
 
@@ -206,7 +206,7 @@ class Plan:
         self.programs = Programs(spec) if version.TYPED_ANALYSES.is_in(active) else UntypedPrograms(spec)
 
     @cached_property
-    def capacity(self) -> Capacity:
+    def capacity(self) -> RunCapacity:
         """The limits of its values. A job has no language version, so the active version decides."""
         if not self.spec.module:
             return SMALL

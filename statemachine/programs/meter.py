@@ -27,7 +27,7 @@ from konik.statemachine.programs.search_index import SearchIndex
 from konik.statemachine.yielding import yield_point
 
 
-class Capacity(Struct, frozen=True):
+class RunCapacity(Struct, frozen=True):
     """The limits that depend on a program's language version."""
 
     fuel: int
@@ -46,15 +46,15 @@ class Capacity(Struct, frozen=True):
 HEAP_BYTES_MAX: Final = 64_000_000
 """The stored values of one run."""
 
-SMALL: Final = Capacity(
+SMALL: Final = RunCapacity(
     fuel=1_000_000, items=100_000, text=1_000_000, value_bytes=VALUE_BYTES_MAX, packing_heap_bytes=4_000_000
 )
-LARGE: Final = Capacity(
+LARGE: Final = RunCapacity(
     fuel=50_000_000, items=250_000, text=8 << 20, value_bytes=LARGE_VALUE_BYTES_MAX, packing_heap_bytes=HEAP_BYTES_MAX
 )
 
 
-def capacity_of(language: int) -> Capacity:
+def capacity_of(language: int) -> RunCapacity:
     return LARGE if version.LARGE_RUNS.is_in(language) else SMALL
 
 

@@ -155,7 +155,7 @@ class _Exhausted(Exception):
     """The page has reached its limit of work."""
 
 
-class _Allowance:
+class _TextAllowance:
     """The work that a page may still spend on the long texts of one WfSpec."""
 
     def __init__(self, units: float = inf) -> None:
@@ -237,17 +237,17 @@ class _Search:
         unindexed = self._with_more_words()
         wf_specs = set(unindexed.values())
         units = limits.FIND_LONG_TEXTS_WORK_MAX / max(1, len(wf_specs))
-        allowances = {wf_spec: _Allowance(units) for wf_spec in wf_specs}
+        allowances = {wf_spec: _TextAllowance(units) for wf_spec in wf_specs}
         for candidate in sorted(likely | unindexed.keys()):
             if candidate.sort_key < self._start:
                 continue
             self._spend(limits.FIND_SEEKS_PER_RUN)
             if candidate in likely or self._wf_spec:
-                yield candidate.sort_key, self._candidate_match(candidate, _Allowance())
+                yield candidate.sort_key, self._candidate_match(candidate, _TextAllowance())
             elif (match := self._match_within(candidate, allowances[unindexed[candidate]])) is not None:
                 yield candidate.sort_key, match
 
-    def _match_within(self, candidate: _Candidate, allowance: _Allowance) -> RunMatch | None:
+    def _match_within(self, candidate: _Candidate, allowance: _TextAllowance) -> RunMatch | None:
         """A match counts towards the size of the page. Anything else counts only towards the allowance."""
         units = allowance.units
         loaded_bytes = self._reader.loaded_bytes
@@ -381,7 +381,7 @@ class _Search:
             return self._id_match(wf_run, wf_run.id.id)
         if name and input_texts.WORD not in name and is_whole(entry.part):
             return self._match(wf_run, source, name, keys.shown(entry.part))
-        texts = self._texts(wf_run, source, entry.id, _Allowance())
+        texts = self._texts(wf_run, source, entry.id, _TextAllowance())
         if name:
             texts = [text for text in texts if bounded_text(text.name) == entry.field.name]
             texts = [text for text in texts if bounded_text(text.text, keys.rare_text) == entry.part]
@@ -391,7 +391,7 @@ class _Search:
         found = next((text for text in texts if is_verbatim or self._typed.is_phrase_in(text.value)), None)
         return None if found is None else self._match(wf_run, source, found.name, found.value)
 
-    def _candidate_match(self, candidate: _Candidate, allowance: _Allowance) -> RunMatch | None:
+    def _candidate_match(self, candidate: _Candidate, allowance: _TextAllowance) -> RunMatch | None:
         """Returns the value with the most typed words, unless an earlier rank has listed the object."""
         if (wf_run := self._covered_run(candidate.source, candidate.id)) is None:
             return None
@@ -417,7 +417,9 @@ class _Search:
         value = shortened(value, limits.FOUND_CHARACTERS_MAX)
         return RunMatch(run=summary(self._reader, wf_run), source=source, field=field, value=value)
 
-    def _texts(self, wf_run: WfRun, source: RunMatch.Source, raw: bytes, allowance: _Allowance) -> list[IndexedText]:
+    def _texts(
+        self, wf_run: WfRun, source: RunMatch.Source, raw: bytes, allowance: _TextAllowance
+    ) -> list[IndexedText]:
         if source == RunMatch.VARIABLE:
             return indexed_texts.of_variable(self._reader, VariableId.FromString(raw), allowance)
         return indexed_texts.of_inputs(self._reader, wf_run, allowance)

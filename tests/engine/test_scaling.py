@@ -6,9 +6,9 @@ from contextlib import nullcontext
 import pytest
 
 from konik.bench.programs import SCALING, burn
-from konik.sdk import RunFailed
 from konik.testing import Cluster
 from konik.testing.engine import MemoryView
+from tests.capacities import limit_fuel
 from tests.samples import sample
 
 RATIO_MAX = 13
@@ -57,6 +57,8 @@ def test_the_cost_of_a_run_is_linear_in_its_items(name, size, count_calls, monke
     assert max(ratios.values()) <= RATIO_MAX, ratios
 
 
-def test_the_program_of_the_flooding_tenant_reaches_the_fuel_limit():
-    with pytest.raises(RunFailed, match="fuel limit"):
-        _ = Cluster(burn).start(burn, "flood").result
+def test_the_program_of_the_flooding_tenant_needs_most_of_a_million_units(monkeypatch):
+    limit_fuel(monkeypatch, 1_000_000)
+    cluster = Cluster(burn)
+    assert cluster.start(burn, "flood").result is None
+    assert cluster.engine.machine.near_limits.shares(cluster.engine.now_ms)["default", burn.name, "fuel"] > 0.5

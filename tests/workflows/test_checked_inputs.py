@@ -81,6 +81,7 @@ def test_an_input_that_the_run_can_read_is_accepted(engine, line):
 
 def test_a_large_input_is_left_to_the_run_which_reads_it_in_slices(engine):
     run = start(engine, days=["2026-01-05"] * 3_000 + ["soon"])
+    engine.settle()
     assert "ValueError" in engine.get("GetWfRun", run.id, WfRun).failure.classes
 
 

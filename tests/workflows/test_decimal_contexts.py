@@ -136,7 +136,8 @@ def test_more_digits_than_a_decimal_may_have_are_a_limit_and_never_cut():
     with decimal.localcontext(prec=500):
         cluster = Cluster(flow := workflow(divides))
         assert cluster.start(flow, Decimal(1), Decimal(8)).result == Decimal("0.125")
-        assert cluster.start(flow, Decimal(1), Decimal(3)).read().failure.classes[0] == "LimitExceeded"
+        assert cluster.start(flow, Decimal(1), Decimal(3)).is_held
+        assert cluster.incidents()[0].error.startswith("LimitExceeded")
     assert RANGES["prec"][-1] == decimals.PRECISION_MAX
 
 

@@ -7,6 +7,7 @@ import pytest
 
 from konik.sdk import Event, Failure, RunFailed, TaskFailed, interrupt, parallel, sleep, task, undo, workflow
 from konik.testing import Cluster
+from tests.capacities import limit_fuel
 from tests.workflows.python import same_as_python
 
 
@@ -179,11 +180,14 @@ def fails(how: str) -> object:
 
 
 @pytest.mark.parametrize("how", ["program", "content", "limit", "interrupt"])
-def test_finally_and_compensations_run_whatever_has_failed(how):
+def test_finally_and_compensations_run_whatever_has_failed(monkeypatch, how):
+    limit_fuel(monkeypatch, 10_000)
     cluster = Cluster(fails, retries=False)
     run = cluster.start(fails, how)
     if how == "interrupt":
         cluster.interrupt(run, cancelled, "no more")
+    if how == "limit":
+        run.fail()
     assert run.status in ("ERROR", "EXCEPTION") and notes(cluster) == ["finally", "seat"]
 
 

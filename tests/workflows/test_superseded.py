@@ -12,6 +12,8 @@ from konik.statemachine import limits, version
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
+pytestmark = pytest.mark.usefixtures("any_version")
+
 
 @task
 def work(n: int) -> None:

@@ -36,6 +36,7 @@ from konik.sdk import (
 )
 from konik.sdk.admin import roles
 from konik.sdk.client.open_forms import FormId
+from konik.statemachine import version
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster, rehearse
 from tests.durations import DAY
@@ -540,6 +541,7 @@ def test_a_vote_of_0_7_becomes_one_thing_and_migrates_to_code_that_counts_its_an
 
     activate(kit, 8)
     ((id, *count),) = rows(kit, "open")
+    activate(kit, version.KNOWN)
     assert count == [1, 5] and [comment.text for comment in kit.form(id).comments] == ["ana", "ben"]
     kit.deploy(poll)
     report = run.migrate()

@@ -13,7 +13,7 @@ TOLERANCE_SECONDS: Final = 300
 """That of the providers' libraries. A retry is signed again, with a new timestamp."""
 
 
-class Signature:
+class SignatureCheck:
     """The signatures of one request. Each method raises Problem."""
 
     def __init__(self, scheme: str, keys: Sequence[bytes], headers: Mapping[str, str], now_s: float) -> None:

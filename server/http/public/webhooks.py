@@ -25,7 +25,7 @@ from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, no_content, success
 from konik.server.http.public import webhook_reader
 from konik.server.http.public.requests import PublicRequest
-from konik.server.http.public.signatures import Signature
+from konik.server.http.public.signatures import SignatureCheck
 from konik.statemachine import limits
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.rejection import Code, not_found
@@ -70,7 +70,7 @@ async def _stored(request: PublicRequest, webhook: WebhookDef) -> WebhookDeliver
     if not keys:
         raise Problem.of(Code.UNAVAILABLE, f"this node has no secret for the webhook: {problem}")
     headers = request.request.headers
-    signature = Signature(webhook.signature, keys, headers, time.time())
+    signature = SignatureCheck(webhook.signature, keys, headers, time.time())
     github_event = headers.get("x-github-event", "") if webhook.signature == "github" else ""
     budgets = request.services.budgets
     chunks = signature.hashing(request.unverified_body(BODY_BYTES_MAX))

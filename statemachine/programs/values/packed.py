@@ -13,7 +13,7 @@ A value is decoded at once instead, at about 100 units for each small record, in
   number for a `float`. A subclass's instance, a named time zone, an integer beyond 64 bits, an infinite `float` or NaN,
   and untyped JSON with more than eight levels count as such.
 * It has a tag at a place with a type, other than the class of a `Sequence` or a `Collection`.
-* The run already holds more values than `Capacity.packing_heap_bytes`.
+* The run already holds more values than `RunCapacity.packing_heap_bytes`.
 """
 
 from abc import abstractmethod

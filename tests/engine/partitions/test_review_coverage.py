@@ -40,13 +40,13 @@ TREATMENTS = {
         ReviewEndedThreads SwitchAtFirstWait ExpireWfRun KillAttempts ReleaseEventKeysOfWfRun
         ContinueDeletingWfRunAndChildren DeleteChildOfDeletedWfRun EraseWfRunBatch
         SendDelivery ActOnDeliveryOfIncident
-        VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
+        VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts ResumeAfterComputation""",
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnCallOfQueue ListEarlierCall ListEarlierCalls RematchTickets ReviewPausedCall ReviewPausedCalls
         ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
         ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs
         ResumeAfterRecovery ReviewBulkJobs ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims
-        SweepLimitKeys TrimFeed MarkPartialPauses ListEarlierForm ListEarlierForms""",
+        SweepLimitKeys TrimFeed MarkPartialPauses ListEarlierForm ListEarlierForms ComputeSlice""",
 }
 
 

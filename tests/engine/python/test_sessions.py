@@ -57,6 +57,7 @@ def test_a_loop_of_programs_is_not_limited_to_512_passes(engine):
     again = ["if", ["compare", "<", var("n"), 2000], [["exit", 1]], []]
     count = program(assign("n", ["binary", "+", var("n"), 1]), again, name="loop", to=["done", "loop"])
     engine.launch(count, program(note(var("n")), name="done"))
+    engine.settle()
     assert engine.result() == [2000]
 
 

@@ -14,6 +14,7 @@ TABLES = {
     "kept for the time that the guide states": "FEED CLIENT_RESULT DELIVERY",
     "emptied as soon as their work is done": """
         DEFERRED OUTBOX BACKLOG SESSION_RESULT TASK_QUEUE ASSIGNED BULK_REPAIR BULK_SELECTION LIMIT_BACKLOG
+        COMPUTATION
     """,
     "have only ids, names and numbers": """
         META TIMER COUNT METRIC_COUNT METRIC_WINDOW SESSION ENDED_SESSION CLIENT_RESULT_BY_AGE IDEMPOTENCY_KEY DEFECT

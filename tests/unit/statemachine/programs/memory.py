@@ -2,6 +2,7 @@
 
 import json
 
+from konik.statemachine import version
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.session import ProgramFailed, Session
@@ -54,6 +55,9 @@ class MemoryHost:
     def index(self, thread):
         return thread - 1
 
+    def note_progress(self, fuel):
+        pass
+
     def now_ms(self):
         return NOW_MS
 
@@ -68,6 +72,9 @@ class MemoryHost:
 
     def run_id(self):
         return "run-1"
+
+    def active_version(self):
+        return version.KNOWN
 
     def seed(self, draw):
         return self.secret

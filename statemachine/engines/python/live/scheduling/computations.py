@@ -44,7 +44,7 @@ _WAITING: Final = b"\1"
 
 
 @dataclass(slots=True)
-class Slice:
+class QueuedTurn:
     """One attempt at a queued turn."""
 
     allowance: int
@@ -87,7 +87,7 @@ def take_slice(context: Context, turn: Callable[[Run, int], list[int]]) -> None:
     counter, now_ms = context.counter, context.now_ms
     paused = _take_paused(context, key, row)
     fuel = _slice_fuel(context, row)
-    current = Slice(row.spent + fuel, paused, row.limit if row.HasField("limit") else None)
+    current = QueuedTurn(row.spent + fuel, paused, row.limit if row.HasField("limit") else None)
     context.now_ms = row.time_ms or now_ms
     kept = None
     try:
@@ -120,7 +120,7 @@ def on_slice_failed(context: Context, request: Empty, reason: str) -> None:
         _rest(context, 0)
 
 
-def _attempt(context: Context, row: Computation, current: Slice, turn: Callable[[Run, int], list[int]]) -> None:
+def _attempt(context: Context, row: Computation, current: QueuedTurn, turn: Callable[[Run, int], list[int]]) -> None:
     run, number = wf_runs.find(context, row.thread.wf_run_id), row.thread.thread_run_number
     if run is None or run.wf_run.computation != row.id:
         return

@@ -20,7 +20,7 @@ from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.kernel.flow import Advance
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.scheduling import backlog, computations
-from konik.statemachine.engines.python.live.scheduling.computations import Slice
+from konik.statemachine.engines.python.live.scheduling.computations import QueuedTurn
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.engines.python.live.sessions.paused import PausedSession
 from konik.statemachine.limits import budget
@@ -101,7 +101,7 @@ def _first_attempt(context: Context, programs: Evaluator, work: Work) -> Advance
 
 def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work, given: object) -> Advance:
     """Raises `Unfinished` or `LimitReached`."""
-    current: Slice = run.slice
+    current: QueuedTurn = run.slice
     session: PausedSession[Advance] | None = current.paused
     if session is None or not session.is_valid(run, programs.host, given):
         session = PausedSession(run, programs, work, given)
@@ -124,7 +124,7 @@ def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work
 
 
 def _reason_to_stop(run: Run, thread: ThreadRun, session: PausedSession[Advance]) -> Failure | None:
-    current: Slice = run.slice
+    current: QueuedTurn = run.slice
     if current.allowance < limits.FUEL_KEPT_MAX:
         return None
     if not abort.is_pending(thread) or abort.is_cleanup(current_node(run, thread)):
