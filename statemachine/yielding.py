@@ -8,10 +8,15 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import batched, chain, cycle
 from typing import Final, cast
 
+
+from itertools import batched, chain
+from typing import Any, Final, cast
+
 from greenlet import getcurrent, greenlet
 
 PACE: Final = 2_048
 """The items between two yield points, for work that takes a few microseconds for each."""
+_SECTION_CHARACTERS: Final = 32_768
 
 
 class Pausable[T]:
@@ -120,3 +125,27 @@ def with_yield_points[A, T](hook: Callable[[A], T]) -> Callable[[A], T]:
         return hook(argument)
 
     return call
+
+
+def paced_for[A, T](text: str, hook: Callable[[A], T]) -> Callable[[A], T]:
+    """Returns a function that a pass over this text calls for its parts, with yield points if the text is long."""
+    return hook if len(text) <= _SECTION_CHARACTERS else with_yield_points(hook)
+
+
+def sections(text: str) -> Iterator[str]:
+    """Yields a text in sections, with a yield point after each."""
+    for start in range(0, len(text), _SECTION_CHARACTERS):
+        yield text[start : start + _SECTION_CHARACTERS]
+        yield_point()
+
+
+def sort_by(positions: list[int], keys: list[Any], reverse: bool = False) -> None:
+    """Sorts positions stably by their keys. It sorts ever longer sections, which Python's sort then only merges."""
+    width = PACE
+    while width < len(positions):
+        for start in range(0, len(positions), width):
+            section = slice(start, start + width)
+            positions[section] = sorted(positions[section], key=keys.__getitem__, reverse=reverse)
+            yield_point()
+        width *= 8
+    positions.sort(key=keys.__getitem__, reverse=reverse)

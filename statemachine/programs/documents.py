@@ -2,11 +2,13 @@
 
 import json
 import re
+from collections.abc import Iterator
 from itertools import accumulate
 from typing import Any, Final
 
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.meter import INT_BITS_MAX, SMALL
+from konik.statemachine.yielding import PACE, paced, yield_point
 
 NAME_MAX: Final = 200
 """The bytes of a name. Names are short so that comparing and storing one has a fixed cost."""
@@ -17,6 +19,7 @@ ELEMENTS_MAX: Final = 50_000
 """The JSON elements of a module and all its programs together. Linking is not metered, so this bounds its time."""
 
 _STRING: Final = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?', re.DOTALL)
+_SECTION: Final = re.compile(rf'(?:{_STRING.pattern}|[^"]{{1,16}}+){{1,{PACE}}}+', re.DOTALL)
 _NOT_BRACKET: Final = re.compile(r"[^][{}]+")
 _STEPS: Final = {"[": 1, "{": 1, "]": -1, "}": -1}
 _JSON_NAMES: Final = {dict: "an object", list: "a list", str: "a string", bool: "true or false", int: "an integer"}
@@ -24,8 +27,18 @@ _JSON_NAMES: Final = {dict: "an object", list: "a list", str: "a string", bool: 
 
 def nesting(text: str) -> int:
     """Measures how deeply a JSON text nests, without recursion."""
-    brackets = _NOT_BRACKET.sub("", _STRING.sub("", text))
-    return max(accumulate(map(_STEPS.__getitem__, brackets)), default=0)
+    brackets = "".join([_NOT_BRACKET.sub("", _STRING.sub("", section)) for section in _sections(text)])
+    return max(accumulate(map(_STEPS.__getitem__, paced(brackets))), default=0)
+
+
+def _sections(text: str) -> Iterator[str]:
+    """Yields a long text in sections that split no string, with a yield point after each."""
+    if len(text) <= SMALL.text:
+        yield text
+        return
+    for section in _SECTION.finditer(text):
+        yield section[0]
+        yield_point()
 
 
 def elements(text: str) -> int:

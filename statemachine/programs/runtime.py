@@ -22,6 +22,7 @@ from konik.statemachine.programs.meter import OBJECT_COST, Meter, capacity_of
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import Classes, ExceptionClass
+from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.kinds import Zone
 from konik.statemachine.programs.values.packed import (
     COPIED_PER_UNIT,
@@ -209,7 +210,7 @@ class Runtime(Meter):
     def read(self, slot: Slot) -> Value:
         """Returns a name's value or UNBOUND. A name that was never assigned takes the value of its Variable."""
         if slot.value is not UNREAD:
-            return slot.value
+            return slot.value.read() if type(slot.value) is GrowingText else slot.value
         value = (self.heap or self.open_heap()).read_name(slot.thread, slot.name)
         if value is UNREAD:
             value = self._decode_variable(slot)

@@ -629,6 +629,8 @@ RETENTION_PROGRESS: Final = Change(9)
 """A bulk job that applies a retention records the start time of the last run that it has passed."""
 LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
+PROPORTIONAL_FUEL: Final = Change(9)
+"""In this language version, `+=` on a string, operations on a small and a large set, and more sorts cost less."""
 COMPUTATION_QUEUE: Final = Change(9)
 """Every long computation runs in slices, from a queue of its own. That includes the retracing of one step."""
 

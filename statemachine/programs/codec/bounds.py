@@ -3,7 +3,7 @@
 A test gets only a document that has matched its type's pattern. If it fails, decoding the value names the cause.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from decimal import Decimal
 from typing import Any, Final
 
@@ -15,6 +15,7 @@ from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, WireType
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import Meter
+from konik.statemachine.yielding import paced
 
 Test = Callable[[Document], bool]
 
@@ -54,7 +55,12 @@ def test_of(checked: WireType, meter: Meter) -> Test | None:
 
 def of_each(test: Test | None) -> Test | None:
     """Returns the test of a list or a dict whose items have this one."""
-    return test and (lambda document: all(map(test, document.values() if type(document) is dict else document)))
+    return test and (lambda document: all(map(test, paced(_items(document)))))
+
+
+def _items(document: Document) -> Collection[Document]:
+    items: Collection[Document] = document.values() if type(document) is dict else document
+    return items
 
 
 def of_parts(tests: Iterable[tuple[str | int, Test | None]]) -> Test | None:

@@ -23,6 +23,7 @@ from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import List, Sequence, Tuple
 from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, FrozenSet, Set
 from konik.statemachine.values.text import json_text
+from konik.statemachine.yielding import sort_by
 
 CONTAINER_COST: Final = 10
 """Visiting one array or object, apart from its items."""
@@ -84,11 +85,13 @@ def _sorted(items: list[Document], meter: Meter) -> list[Document]:
     """Returns the items of a set in the order in which the SDK writes them."""
     rounds = len(items).bit_length()
     meter.spend(rounds * len(items))
-    if all(type(item) is int for item in map(bare, items)):
-        return sorted(items, key=bare)
-    texts = [item if type(item) is str else compact(item, meter) for item in map(bare, items)]
-    meter.spend(rounds * sum(map(len, texts)) // 64)
-    return [items[position] for position in sorted(range(len(items)), key=texts.__getitem__)]
+    keys = list(map(bare, items))
+    if not all(type(key) is int for key in keys):
+        keys = [key if type(key) is str else compact(key, meter) for key in keys]
+        meter.spend(rounds * sum(map(len, keys)) // 64)
+    positions = list(range(len(items)))
+    sort_by(positions, keys)
+    return [items[position] for position in positions]
 
 
 class FixedTupleType(WireType):

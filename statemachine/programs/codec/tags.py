@@ -3,6 +3,7 @@
 A walk over a document is not charged, because its parts were charged when they were parsed or written.
 """
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count
 from typing import Any, Final, TypeAlias
@@ -11,6 +12,7 @@ from konik.api.programs import tag_groups
 from konik.statemachine import version
 from konik.statemachine.programs.errors import value_error
 from konik.statemachine.programs.meter import Meter
+from konik.statemachine.yielding import PACE, paced, yield_point
 
 Tags: TypeAlias = list[list[Any]]
 """Each has its position, its name and its detail. The tags of one part are listed from the outside in."""
@@ -86,7 +88,7 @@ def unset_bitmap(tags: Tags) -> bytes:
 def mark_unset(document: Any, bitmap: bytes, meter: Meter) -> None:
     """Tags the members of a document's objects, in place. The bits of other parts are ignored."""
     pending: list[tuple[Any, Any]] = [([document], 0)]
-    for position in range(8 * len(bitmap)):
+    for position in paced(range(8 * len(bitmap))):
         if not pending:
             return
         holder, key = pending.pop()
@@ -99,12 +101,20 @@ def mark_unset(document: Any, bitmap: bytes, meter: Meter) -> None:
             pending += [(part, each) for each in reversed(range(len(part)))]
 
 
+def _positions() -> Iterator[int]:
+    """Counts the parts of a walk, with yield points."""
+    for position in count():
+        yield position
+        if position % PACE == PACE - 1:
+            yield_point()
+
+
 def split(document: Any, meter: Meter) -> tuple[Any, Tags]:
     """Returns the document without its tags, and the tags."""
     tags: Tags = []
     if not meter.has_tags:
         return document, tags
-    positions = count()
+    positions = _positions()
 
     def visit(part: Any) -> Any:
         position = next(positions)
@@ -127,13 +137,13 @@ def bare(document: Any) -> Any:
 
 def join(document: Any, tags: Any, meter: Meter) -> Any:
     """Reverses `split`. Any client may have written the tags."""
-    by_position, positions = dict[int, list[tuple[str, Any]]](), count()
+    by_position, positions = dict[int, list[tuple[str, Any]]](), _positions()
     has_groups = version.KEPT_CLASSES.is_in(meter.language)
     for tag in tags if type(tags) is list else [tags]:
         meter.spend(_TAG_COST)
         members = tag_groups.members(tag) if has_groups else [tag]
         meter.spend(_MEMBER_COST * (len(members) - 1))
-        for member in members:
+        for member in paced(members):
             match member:
                 case [int(position), str(name), detail] if len(by_position.get(position, ())) < _TAGS_PER_PART_MAX:
                     by_position.setdefault(position, []).append((name, detail))

@@ -11,7 +11,6 @@ from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.arithmetic import binary
 from konik.statemachine.programs.operations.comparison import (
     as_key,
-    contains,
     is_indexable,
     is_subset,
     matches,
@@ -333,6 +332,9 @@ def _register_set_operation(symbol: str, name: str, update_name: str) -> None:
 
     @method(name, *_SETS)
     def combine(runtime: Runtime, self: AnySet, /, *others: Value) -> AnySet:
+        if symbol == "&" and len(others) == 1 and isinstance(others[0], AnySet):
+            if (common := operations.intersect_with_smaller(runtime, self, others[0], type(self))) is not None:
+                return common
         result = type(self)(runtime, self.keys(runtime))
         update(runtime, result, *others)
         return result
@@ -357,8 +359,6 @@ def _issuperset(runtime: Runtime, self: AnySet, other: Value, /) -> bool:
 
 @method("isdisjoint", *_SETS, DictView)
 def _isdisjoint(runtime: Runtime, self: Value, other: Value, /) -> bool:
-    if type(self) is not DictView:
-        return not any(self.has(runtime, key) for key in each(runtime, other))
-    if self.part == "values":
+    if type(self) is DictView and self.part == "values":
         raise raised("AttributeError", "'dict_values' object has no attribute 'isdisjoint'")
-    return not any(contains(runtime, self, key) for key in each(runtime, other))
+    return operations.are_disjoint(runtime, self, other)

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import dataclass, field
+from json.encoder import encode_basestring, encode_basestring_ascii
 from typing import Final, override
 
 from konik.statemachine.programs.documents import nesting
@@ -25,6 +26,7 @@ from konik.statemachine.programs.values.kinds import (
     type_name,
 )
 from konik.statemachine.programs.values.mappings import Dict
+from konik.statemachine.yielding import paced_for
 
 _SCALARS: Final = (type(None), bool, int, float)
 _EXPECTING_NAME: Final = "Expecting property name enclosed in double quotes"
@@ -50,7 +52,7 @@ class _Writer:
 
     def _string(self, text: str) -> None:
         self._runtime.spend(10 + len(text) // 4)
-        self._emit(json.dumps(text, ensure_ascii=self._ascii_only))
+        self._emit(encode_basestring_ascii(text) if self._ascii_only else encode_basestring(text))
 
     def _new_line(self, depth: int) -> None:
         if self._indent is not None:
@@ -153,7 +155,7 @@ def _loads(runtime: Runtime, source: str | bytes, /) -> Value:
     frames = LEVEL_FRAMES * nesting(text)
     runtime.enter(frames)
     try:
-        document = json.loads(text, parse_int=_integer)
+        document = json.loads(text, parse_int=paced_for(text, _integer))
     except json.JSONDecodeError as error:
         raise raised("JSONDecodeError", _problem(error)) from None
     value = _program_value(runtime, document)

@@ -1,7 +1,7 @@
 """The constructors and methods of strings and bytes."""
 
 import re
-from typing import Final, TypeAlias
+from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
@@ -11,12 +11,10 @@ from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import search_cost, truth
 from konik.statemachine.programs.operations.text import charged, to_str
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.strings import unicode
+from konik.statemachine.programs.strings import searches, unicode
+from konik.statemachine.programs.strings.searches import Text
 from konik.statemachine.programs.values.iteration import each, is_iterable, items_of
 from konik.statemachine.programs.values.kinds import List, Tuple, mismatch, plain, type_name
-
-Text: TypeAlias = Value
-"""A string or bytes. The arguments of a method have the class of its receiver."""
 
 _BOTH: Final = (str, bytes)
 _ENCODINGS: Final = {"utf8": "utf-8", "ascii": "ascii", "usascii": "ascii", "latin1": "latin-1", "iso88591": "latin-1"}
@@ -156,7 +154,7 @@ def _register_strip(name: str) -> None:
     def strip(runtime: Runtime, self: Text, characters: Value = None, /) -> Text:
         characters = None if characters is None else _like(runtime, self, characters)
         runtime.spend((len(self) + 16) * (len(characters or "") + 4) // 64)
-        return _new(runtime, getattr(self, name)(characters))
+        return _new(runtime, searches.strip(name, self, characters))
 
 
 def _register_search(name: str) -> None:
@@ -166,7 +164,7 @@ def _register_search(name: str) -> None:
         # Searching bytes also accepts the number of one byte, as in `b"a".find(97)`.
         part = bytes([part]) if type(self) is bytes and isinstance(part, int) else _like(runtime, self, part)
         runtime.spend(search_cost(self, part))
-        return int(getattr(self, name)(part, start, end))
+        return searches.search(name, self, part, start, end)
 
 
 def _register_affix_test(name: str) -> None:
@@ -214,7 +212,7 @@ def _register_split(name: str) -> None:
                 raise value_error("empty separator")
             runtime.spend(2 * search_cost(self, sep))
             _pieces(runtime, self, self.count(sep) + 1)
-        return List(runtime, getattr(self, name)(sep, maxsplit))
+        return List(runtime, searches.cut(name, self, sep, maxsplit))
 
 
 def _register_partition(name: str) -> None:
@@ -223,7 +221,7 @@ def _register_partition(name: str) -> None:
         separator = _like(runtime, self, separator)
         runtime.spend(search_cost(self, separator))
         runtime.spend_text(len(self))
-        return Tuple(runtime, list(getattr(self, name)(separator)))
+        return Tuple(runtime, searches.cut(name, self, separator))
 
 
 for _name in ("lower", "upper", "title", "capitalize", "swapcase"):

@@ -28,6 +28,7 @@ from konik.statemachine.programs.operations.formatting import (
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.storage.packing import SHORT_MAX
+from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import List, Record, Tuple, integer_limit, mismatch, type_name
 from konik.statemachine.programs.values.mappings import KEY_COST, Dict, Set, is_own_token
@@ -46,7 +47,8 @@ def _variable(linking: Linking, node: Node) -> Code:
 
     def read(frame: Frame) -> Value:
         slot = frame.slots.get(name) or frame.runtime.slot(frame.thread, name)
-        value = slot.value if slot.value is not UNREAD else frame.runtime.read(slot)
+        if (value := slot.value) is UNREAD or type(value) is GrowingText:
+            value = frame.runtime.read(slot)
         if value is UNBOUND:
             raise unbound(name)
         return value
@@ -60,9 +62,10 @@ def _local(linking: Linking, node: Node) -> Code:
 
     def read(frame: Frame) -> Value:
         try:
-            return frame.locals[name]
+            value = frame.locals[name]
         except KeyError:
             raise unbound(name) from None
+        return value.read() if type(value) is GrowingText else value
 
     return read
 
@@ -190,9 +193,7 @@ def _symbol(node: Node, known: dict[str, Value]) -> str:
     return str(node)
 
 
-def _link_operation(linking: Linking, node: Node, left: Node, right: Node, in_place: bool) -> Code:
-    symbol = _symbol(node, OPERATORS)
-    first, second = linking.expression(left), linking.expression(right)
+def link_operation(linking: Linking, symbol: str, first: Code, second: Code, in_place: bool) -> Code:
     linking.cost += 2
     if symbol not in ("+", "-", "*"):
         return lambda frame: binary(frame.runtime, symbol, first(frame), second(frame), in_place)
@@ -211,13 +212,15 @@ def _link_operation(linking: Linking, node: Node, left: Node, right: Node, in_pl
 
 
 @form("binary")
-def _binary(linking: Linking, symbol: Node, left: Node, right: Node) -> Code:
-    return _link_operation(linking, symbol, left, right, in_place=False)
+def _binary(linking: Linking, node: Node, left: Node, right: Node) -> Code:
+    symbol = _symbol(node, OPERATORS)
+    return link_operation(linking, symbol, linking.expression(left), linking.expression(right), in_place=False)
 
 
 @form("inplace")
-def _inplace(linking: Linking, symbol: Node, left: Node, right: Node) -> Code:
-    return _link_operation(linking, symbol, left, right, in_place=True)
+def _inplace(linking: Linking, node: Node, left: Node, right: Node) -> Code:
+    symbol = _symbol(node, OPERATORS)
+    return link_operation(linking, symbol, linking.expression(left), linking.expression(right), in_place=True)
 
 
 @form("unary")

@@ -15,16 +15,18 @@ from konik.statemachine.programs.documents import expect, expect_name, expect_na
 from konik.statemachine.programs.errors import Error, InvalidProgram, Raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.attributes import set_attribute
 from konik.statemachine.programs.library.builtins import advance
-from konik.statemachine.programs.linker.expressions import link_index
+from konik.statemachine.programs.linker.expressions import link_index, link_operation
 from konik.statemachine.programs.linker.linking import STATEMENTS, TARGETS, Linking, Node, Store, starred
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations import exception_attributes
+from konik.statemachine.programs.operations.arithmetic import binary
 from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.operations.containers import delete_item, set_item
 from konik.statemachine.programs.operations.text import to_str
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND
+from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.iteration import DONE, each, is_iterable, items_of
 from konik.statemachine.programs.values.kinds import List, Sequence, mismatch, type_name
 
@@ -37,6 +39,8 @@ LOG_LINES_MAX: Final = 100
 LOG_LINE_BYTES_MAX: Final = 1_000
 _NUMBER_MAX: Final = 100_000
 _NO_CAUSE: Final = object()
+_COPIED_TEXT_MAX: Final = 256
+"""Appending to a string of up to this length copies it. The heap stores every longer one in a cell of its own."""
 
 
 def link_block(linking: Linking, nodes: Node) -> Code:
@@ -68,6 +72,39 @@ def _small_number(node: Node, what: str) -> int:
 def _assign(linking: Linking, target: Node, source: Node) -> Code:
     compute, store = linking.expression(source), linking.target(target)
     return lambda frame: store(frame, compute(frame))
+
+
+@form("assign", since=version.PROPORTIONAL_FUEL)
+def _assign_or_append(linking: Linking, target: Node, source: Node) -> Code:
+    match target, source:
+        case ["var" | "local", _], ["inplace" | "binary" as kind, "+", left, str() | list() as right] if left == target:
+            return _link_append(linking, target, right, in_place=kind == "inplace")
+        case _:
+            return _assign(linking, target, source)
+
+
+def _link_append(linking: Linking, target: Node, addend: Node, in_place: bool) -> Code:
+    """Links `name += addend`, which keeps a long string as a `GrowingText`."""
+    linking.descend()
+    first, second = linking.expression(target), linking.expression(addend)
+    add = link_operation(linking, "+", first, second, in_place)
+    linking.depth -= 1
+    store = linking.target(target)
+    kind, name = target
+
+    def append(frame: Frame, text: GrowingText) -> Value:
+        length = text.length  # Computing the piece can append to the text.
+        piece = second(frame)
+        if type(piece) is str and text.length == length and text.try_append(frame.runtime, piece):
+            return text
+        return binary(frame.runtime, "+", text.read()[:length], piece, in_place)
+
+    def run(frame: Frame) -> None:
+        held = frame.locals.get(name) if kind == "local" else (slot := frame.slots.get(name)) and slot.value
+        value = append(frame, held) if type(held) is GrowingText else add(frame)
+        store(frame, GrowingText(value) if type(value) is str and len(value) > _COPIED_TEXT_MAX else value)
+
+    return run
 
 
 @form("do")

@@ -29,9 +29,11 @@ from konik.statemachine.programs.values.mappings import (
     Dict,
     DictView,
     FrozenSet,
+    HashTable,
     Set,
     key_token,
 )
+from konik.statemachine.yielding import paced
 
 _NOUNS: Final[dict[type, str]] = {str: "string", bytes: "byte", range: "range object", Deque: "deque"}
 _FACTORY_FRAMES: Final = 40
@@ -201,7 +203,7 @@ def extend(meter: Meter, target: List, iterable: Value) -> None:
         return
     items = items_of(meter, iterable)
     meter.spend_items(len(items), len(target))
-    for item in items:
+    for item in paced(items):
         target.items.append(item)
 
 
@@ -221,13 +223,53 @@ def update_set(meter: Meter, symbol: str, target: AnySet, other: Value) -> None:
         for key in Set(meter, items_of(meter, other)).keys(meter):
             if target.remove(meter, key) is GAP:
                 target.put(meter, key)
+    elif symbol == "-" and (larger := _larger_table(meter, other, len(target))) is not None:
+        for key in target.keys(meter):
+            if larger.has(meter, key):
+                target.remove(meter, key)
     else:
         change = target.put if symbol == "|" else target.remove
         for key in each(meter, other) if isinstance(other, Iterator) else items_of(meter, other):
             change(meter, key)
 
 
+def _table_of(value: Value) -> HashTable | None:
+    """Returns the hash table of a set, or of a dict's view of its keys."""
+    if type(value) is DictView and value.part == "keys":
+        return value.table
+    return value if isinstance(value, AnySet) else None
+
+
+def _larger_table(meter: Meter, value: Value, size: int) -> HashTable | None:
+    """Returns the value's table if an operation should look keys up in it, instead of visiting its keys."""
+    if not version.PROPORTIONAL_FUEL.is_in(meter.language):
+        return None
+    table = _table_of(value)
+    return table if table is not None and len(table) > size else None
+
+
+def are_disjoint(meter: Meter, a: AnySet | DictView, b: Value) -> bool:
+    if (table := _table_of(a)) is not None and _larger_table(meter, b, len(table)) is not None:
+        a, b = b, a
+    if isinstance(a, AnySet):
+        return not any(a.has(meter, key) for key in each(meter, b))
+    return not any(contains(meter, a, key) for key in each(meter, b))
+
+
+def intersect_with_smaller(meter: Meter, a: Value, b: Value, kind: type) -> AnySet | None:
+    """Returns `a & b` in the order of `a`, but visits only `b`. Returns None unless `a` has the larger table."""
+    if (smaller := _table_of(b)) is None or (larger := _larger_table(meter, a, len(smaller))) is None:
+        return None
+    found = {}
+    for key in smaller.keys(meter):
+        if (position := larger.index.get(key_token(meter, key))) is not None:
+            found[position] = key if smaller is b else larger.entries[position]  # As in `update_set`.
+    return (FrozenSet if kind is FrozenSet else Set)(meter, map(found.get, sorted(found)))
+
+
 def combine_sets(meter: Meter, symbol: str, a: Value, b: Value, kind: type) -> AnySet:
+    if symbol == "&" and (common := intersect_with_smaller(meter, a, b, kind)) is not None:
+        return common
     if symbol == "&" and version.INTERSECTED_ITEMS.is_in(meter.language):
         view, other = (a, b) if type(a) is DictView and is_set_like(a) else (b, a)
         if type(view) is DictView and not is_set_like(other):  # Python hashes only the items that the view has.

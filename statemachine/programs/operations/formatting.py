@@ -17,6 +17,7 @@ from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.decimals import in_context
 from konik.statemachine.programs.values.kinds import List, Tuple, Uuid, mismatch, plain, type_name
 from konik.statemachine.programs.values.mappings import Dict
+from konik.statemachine.yielding import paced_for
 
 CONVERSIONS: Final[dict[str, Callable[[Runtime, Value], str]]] = {"s": to_str, "r": to_repr, "a": to_ascii}
 
@@ -84,7 +85,7 @@ def format_simply(runtime: Runtime, value: Value, specification: str) -> str | N
 
 def _magnitude(number: int | float | Decimal) -> int:
     """Estimates the fuel for the digits of a very large or very small number."""
-    if isinstance(number, Decimal):
+    if type(number) is Decimal:
         return abs(number.adjusted()) // 4
     return 0 if not number or 1e-30 < abs(number) < 1e30 else 300
 
@@ -132,7 +133,7 @@ class Template:
     def fill(self, template: str) -> str:
         self._runtime.spend(len(template) + 15 * (template.count("{") + template.count("}")))
         self._runtime.enter(10)
-        text = _FIELD.sub(self._expand, template)
+        text = _FIELD.sub(paced_for(template, self._expand), template)
         self._runtime.leave(10)
         return charged(self._runtime, text)
 
@@ -213,7 +214,7 @@ def percent(runtime: Runtime, template: str, operand: Value) -> str:
         return charged(runtime, f"%{options}{'s' if type(value) is str else code}" % value)
 
     runtime.enter(10)
-    text = _PERCENT.sub(expand, template)
+    text = _PERCENT.sub(paced_for(template, expand), template)
     runtime.leave(10)
     if pending and not subscriptable:
         raise mismatch("not all arguments converted during string formatting", operand)

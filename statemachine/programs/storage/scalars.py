@@ -8,6 +8,7 @@ from typing import Final
 
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, UserClass
+from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, TableFunction, Uuid, Zone, type_name
 
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -69,6 +70,7 @@ def _member(classes: Classes, text: str) -> Value:
 
 _WRITERS: Final[dict[type, Callable[[Value], str]]] = {
     str: lambda value: "s" + value,
+    GrowingText: lambda value: "s" + value.read(),
     bytes: lambda value: "b" + value.hex(),
     int: lambda value: f"i{value}",
     Decimal: lambda value: f"D{value!s}",

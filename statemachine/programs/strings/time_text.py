@@ -7,6 +7,7 @@ from typing import Final
 
 from konik.statemachine.programs.errors import unsupported, value_error
 from konik.statemachine.programs.meter import Meter
+from konik.statemachine.yielding import paced_for
 from konik.statemachine.programs.strings.unicode import string_repr
 
 _DAYS: Final = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split()
@@ -75,7 +76,7 @@ def strftime(meter: Meter, value: date | time, template: str) -> str:
             raise unsupported(f"the strftime directive {found[0]}")
         return _DIRECTIVES[found[1]](moment)
 
-    text = _DIRECTIVE.sub(expand, template)
+    text = _DIRECTIVE.sub(paced_for(template, expand), template)
     meter.spend_text(len(text))
     return text
 

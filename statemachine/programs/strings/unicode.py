@@ -4,6 +4,7 @@ Later Pythons know more characters. Here those stay unassigned: they have no cas
 escaped by `repr`. A test checks these tables against the interpreters that it finds.
 """
 
+import re
 from collections.abc import Callable
 from itertools import groupby
 from typing import Final
@@ -11,6 +12,7 @@ from typing import Final
 from konik.api.programs.characters import is_assigned
 from konik.statemachine.programs.errors import unsupported
 from konik.statemachine.programs.meter import Meter
+from konik.statemachine.yielding import paced, sections
 
 REVISED_CASE: Final = frozenset("\u019b\u0264\u10fc\ua7f2\ua7f3\ua7f4\uab69\U0001171e")
 """Characters of Unicode 14 whose case properties changed later."""
@@ -24,18 +26,23 @@ _NEVER_ASSIGNED: Final = "\uffff"
 _ALWAYS_SMALL: Final = "\u0138"
 _WITHOUT_CAPITAL: Final = dict.fromkeys(_ALWAYS_SMALL + "\u0295\ua7d3\ua7d5", _ALWAYS_SMALL)
 """Small letters without a capital in Unicode 14. The first stands in for the others, which Unicode 17 has revised."""
+_STAND_IN: Final = re.compile(f"[{_NEVER_ASSIGNED}{_ALWAYS_SMALL}]")
 
 
 def _unassigned(meter: Meter, text: str) -> set[str]:
     meter.spend(4 + len(text))
-    characters = set(text)
+    characters = set(paced(text))
     meter.spend(3 * len(characters))
-    return {character for character in characters if not is_assigned(character)}
+    return {character for character in paced(characters) if not is_assigned(character)}
+
+
+def _translated(text: str, table: dict[int, str]) -> str:
+    return "".join([section.translate(table) for section in sections(text)])
 
 
 def _require_stable_case(text: str) -> None:
-    if not REVISED_CASE.isdisjoint(text):
-        raise unsupported(f"the case of the character U+{ord(min(REVISED_CASE.intersection(text))):04X}")
+    if revised := [character for character in REVISED_CASE if character in text]:
+        raise unsupported(f"the case of the character U+{ord(min(revised)):04X}")
 
 
 def change_case(meter: Meter, method: Callable[[str], str], text: str) -> str:
@@ -49,9 +56,9 @@ def change_case(meter: Meter, method: Callable[[str], str], text: str) -> str:
     elif not any(each in text for each in _WITHOUT_CAPITAL):
         return method(text)
     stand_ins = dict.fromkeys(unassigned, _NEVER_ASSIGNED) | _WITHOUT_CAPITAL
-    originals = iter([character for character in text if character in stand_ins])
-    changed = method(text.translate(str.maketrans(stand_ins)))
-    return "".join([next(originals) if each in (_NEVER_ASSIGNED, _ALWAYS_SMALL) else each for each in changed])
+    originals = iter([character for character in paced(text) if character in stand_ins])
+    changed = method(_translated(text, str.maketrans(stand_ins)))
+    return "".join([_STAND_IN.sub(lambda _: next(originals), section) for section in sections(changed)])
 
 
 def classifiable(meter: Meter, text: str, method: str = "") -> str:
@@ -64,7 +71,7 @@ def classifiable(meter: Meter, text: str, method: str = "") -> str:
         for revised in _WITHOUT_CAPITAL:
             text = text.replace(revised, _ALWAYS_SMALL)
     replaced = unassigned | REVISED_NUMERIC if method == "isnumeric" else unassigned
-    return text.translate(dict.fromkeys(map(ord, replaced), _NEVER_ASSIGNED))
+    return _translated(text, dict.fromkeys(map(ord, replaced), _NEVER_ASSIGNED)) if replaced else text
 
 
 def string_repr(meter: Meter, text: str) -> str:
@@ -75,7 +82,7 @@ def string_repr(meter: Meter, text: str) -> str:
     # Like `repr`, it uses double quotes only if that avoids escaping a single quote.
     quote = '"' if "'" in text and '"' not in text else "'"
     pieces = []
-    for escaped, run in groupby(text, unassigned.__contains__):
+    for escaped, run in groupby(paced(text), unassigned.__contains__):
         # The prefix makes the host choose the same quotes for every run.
         prefix = "'" if quote == '"' else '"'
         pieces.append((ascii if escaped else repr)(prefix + "".join(run))[2:-1])
