@@ -107,19 +107,19 @@ def write_tree(document: Json, bytes_max: int = VALUE_BYTES_MAX) -> str:
         text = _encode(document)
     except ValueError, RecursionError:
         return write(document, bytes_max)
-    return _corrected(document, text, bytes_max)
+    if len(text) > _CHARACTERS_PER_YIELD:
+        yield_point()
+    return write(document, bytes_max) if _has_scientific_float(text) else _finished(text, bytes_max)
 
 
 def write_stored(document: Json) -> str:
     """Like `write_tree`, for a part of a document from `parse_stored`. msgspec would write NaN as `null`."""
-    return _corrected(document, _encode_quickly(document).decode(), LARGE_VALUE_BYTES_MAX)
-
-
-def _corrected(document: Json, text: str, bytes_max: int) -> str:
-    """Returns the stored form of a document that a library has written as `text`."""
-    if len(text) > _CHARACTERS_PER_YIELD:
-        yield_point()
-    return write(document, bytes_max) if _has_scientific_float(text) else _finished(text, bytes_max)
+    written = _encode_quickly(document)
+    text = written.decode()
+    outline = written.translate(_OUTLINE).decode("latin-1")
+    if _may_have_scientific_float(text, outline) and _SCIENTIFIC.search(text):
+        return write(document, LARGE_VALUE_BYTES_MAX)
+    return _escaped(text) if "\\" in outline else text  # A part is no larger or deeper than its document.
 
 
 def normalise(text: str, bytes_max: int = VALUE_BYTES_MAX) -> str | None:
@@ -145,7 +145,12 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
         if (may_have_escapes and "\\u0022" in text) or (outline.count("[") > JSON_DEPTH_MAX and _is_too_deep(text)):
             return None
         decoders = _SHORT if len(text) <= _CHARACTERS_PER_YIELD else _decoders_for(text)
-        document = decoders.plain_long.decode(text) if _LONG_NUMBER in outline else decoders.plain.decode(given)
+        if _LONG_NUMBER in outline:
+            document = decoders.plain_long.decode(text)
+        elif decoders is _LONG and not _may_have_float_out_of_range(text, outline):
+            document = msgspec.json.decode(given)
+        else:
+            document = decoders.plain.decode(given)
         if decoders is _LONG:
             yield_point()
         written = _encode_quickly(document)  # Raises for a lone surrogate.
@@ -159,11 +164,19 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
 
 
 def _has_scientific_float(text: str) -> bool:
-    """The regular expression takes longer than serialising, so a search for fixed strings comes first."""
     zeros = text.encode("ascii", "replace").translate(_ALL_DIGITS_ZERO).decode()
-    # With all digits turned into zeros, these are the floats from 1e7 up, with an exponent, or below 1e-3.
-    is_possible = "00000000." in zeros or "0e" in zeros or "0.000" in zeros
-    return is_possible and _SCIENTIFIC.search(text) is not None
+    return _may_have_scientific_float(text, zeros) and _SCIENTIFIC.search(text) is not None
+
+
+def _may_have_scientific_float(text: str, zeros: str) -> bool:
+    """Searches for fixed strings, because `_SCIENTIFIC` takes longer than serialising. `zeros` has 0 for each digit."""
+    # These are the floats from 1e7 up, with an exponent, or below 1e-3.
+    return "00000000." in zeros or "0e" in zeros or "0.000" in text
+
+
+def _may_have_float_out_of_range(text: str, zeros: str) -> bool:
+    """Like `_may_have_scientific_float`, for any spelling. With seven digits, a float can be rounded up to 1e7."""
+    return "0000000." in zeros or "0E" in zeros or _may_have_scientific_float(text, zeros)
 
 
 def _escaped(text: str) -> str:
