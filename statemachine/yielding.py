@@ -6,10 +6,6 @@ Code that can take long calls `yield_point` every few milliseconds. The call doe
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import batched, chain, cycle
-from typing import Final, cast
-
-
-from itertools import batched, chain
 from typing import Any, Final, cast
 
 from greenlet import getcurrent, greenlet

@@ -630,7 +630,9 @@ RETENTION_PROGRESS: Final = Change(9)
 LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
 PROPORTIONAL_FUEL: Final = Change(9)
-"""In this language version, `+=` on a string, operations on a small and a large set, and more sorts cost less."""
+"""In this language version, `+=` and `find` on a long string, algebra with a large set, and more sorts cost less."""
+UNOPENED_ROWS: Final = Change(9)
+"""In this language version, reading a plain scalar of a packed record or dict does not open it."""
 COMPUTATION_QUEUE: Final = Change(9)
 """Every long computation runs in slices, from a queue of its own. That includes the retracing of one step."""
 

@@ -198,6 +198,20 @@ def grouping() -> None:
         _ = x.setdefault(1, []) or x.setdefault(1, []) or x.setdefault(1, [])
 
 
+@case
+def appending_to_a_string() -> None:
+    text = "€" * 300
+    while True:
+        text += ""
+
+
+@case
+def subtracting_a_large_set() -> None:
+    small, large = {1, 2, 3}, set(range(999))
+    while True:
+        _ = small - large or large & small
+
+
 def longest_ms(flow):
     cluster, longest = Cluster(flow, retries=False), 0.0
     apply = cluster.engine.apply

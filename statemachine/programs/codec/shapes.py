@@ -17,7 +17,6 @@ from decimal import Decimal
 from functools import cache, cached_property, partial
 from hashlib import blake2b
 from itertools import count, cycle
-from types import NoneType
 from typing import Any, Final, Protocol, override
 
 from msgspec import Struct
@@ -55,7 +54,7 @@ from konik.statemachine.programs.values.mappings import (
     is_own_token,
     key_token,
 )
-from konik.statemachine.programs.values.packed import Packable, Packed, lines_of, text_of
+from konik.statemachine.programs.values.packed import JSON_SCALARS, Packable, Packed, lines_of, text_of
 from konik.statemachine.programs.values.pages import PAGE_ITEMS, PagedList
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.text import json_text
@@ -71,7 +70,6 @@ _PATTERN_MAX: Final = 16_000
 _PAGE_KEYS: Final = PAGE_ITEMS // 2
 _SHARED_KEYS_MAX: Final = 64
 _SHARED_INDEXES_MAX: Final = 32
-_SCALARS: Final = frozenset((NoneType, bool, int, float, str))
 
 _MARKED_PER_UNIT: Final = 2
 """The characters that one unit pays for when a text has unset fields, because each part is then visited."""
@@ -224,6 +222,7 @@ class ContainerShape(PartShape):
     name: str
     description: Any
     dialect: Dialect
+    plain_keys: frozenset[str] | None = frozenset()
 
     def __init__(self, pattern: str, kind: type[Packable], parts: list[PartShape]) -> None:
         super().__init__(pattern)
@@ -346,6 +345,7 @@ class _DictShape(ContainerShape):
         self._fields = fields
         self._item = item
         self._type = of
+        self.plain_keys = None if self._parts_keep_scalars else frozenset(k for k in fields if fields[k].keeps_scalars)
         self._indexes: dict[tuple[str, ...], dict[str, int]] = {}
         """By the keys of small dicts, because the rows of a table have the same ones."""
 
@@ -361,7 +361,7 @@ class _DictShape(ContainerShape):
         document, meter = bare(packed.document), packed.meter
         keys = names = (*document,)
         items = (*document.values(),)
-        packed.is_flat = _SCALARS.issuperset(map(type, items))
+        packed.is_flat = JSON_SCALARS.issuperset(map(type, items))
         if not packed.is_flat and meter.has_tags and any(map(_key_tag, items)):
             with meter.counting():
                 keys = tuple(self._key(name, entry, meter) for name, entry in paced(document.items()))
@@ -458,9 +458,10 @@ class _RecordShape(ContainerShape):
             for position, (key, each) in enumerate(of.format.fields.items())
         ]
         self.test = bounds.of_parts((key, shape.test) for _, key, shape in self._fields)
-        has_other_keys = self._is_tuple or bool(of.format.tag) or any(name != key for name, key, _ in self._fields)
-        self._copies_flat = self._parts_keep_scalars and not has_other_keys
-        """Whether a document that has only its fields, and only scalars in them, equals the record's `fields`."""
+        if self._cls is of.cls:
+            self.plain_keys = frozenset(
+                name for name, key, shape in self._fields if name == key and shape.keeps_scalars
+            )
 
     @override
     def packed(self, packed: Packed) -> Value:
@@ -480,18 +481,14 @@ class _RecordShape(ContainerShape):
     def open(self, value: Record, packed: Packed) -> None:
         document, meter = packed.document, packed.meter
         meter.spend(2 * len(self._fields))
-        packed.is_flat = _SCALARS.issuperset(map(type, document if self._is_tuple else document.values()))
+        packed.is_flat = JSON_SCALARS.issuperset(map(type, document if self._is_tuple else document.values()))
+        fields, unset = {}, []
+        for name, key, shape in self._fields:
+            if type(item := document[key]) is Tagged and item.name == UNSET:
+                item = item.document
+                unset.append(name)
+            fields[name] = item if type(shape) is PartShape else shape.value(item, meter)
         extra = _FINAL if len(document) > self._size else ""
-        unset = []
-        if packed.is_flat and self._copies_flat and not extra:
-            fields = {**document}
-        else:
-            fields = {}
-            for name, key, shape in self._fields:
-                if type(item := document[key]) is Tagged and item.name == UNSET:
-                    item = item.document
-                    unset.append(name)
-                fields[name] = item if type(shape) is PartShape else shape.value(item, meter)
         if self.description is None:
             unset += value.cls.fields.keys() - fields.keys()
             fields = self._with_current_fields(value.cls, fields, extra, meter)

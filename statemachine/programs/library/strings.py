@@ -157,14 +157,30 @@ def _register_strip(name: str) -> None:
         return _new(runtime, searches.strip(name, self, characters))
 
 
+def _needle(runtime: Runtime, self: Text, argument: Value) -> Text:
+    """Searching bytes also accepts the number of one byte, as in `b"a".find(97)`."""
+    part = plain(runtime, argument)
+    return bytes([part]) if type(self) is bytes and isinstance(part, int) else _like(runtime, self, part)
+
+
 def _register_search(name: str) -> None:
     @method(name, *_BOTH, invalid="substring not found")
     def search(runtime: Runtime, self: Text, part: Value, start: int | None = None, end: int | None = None, /) -> int:
-        part = plain(runtime, part)
-        # Searching bytes also accepts the number of one byte, as in `b"a".find(97)`.
-        part = bytes([part]) if type(self) is bytes and isinstance(part, int) else _like(runtime, self, part)
+        part = _needle(runtime, self, part)
         runtime.spend(search_cost(self, part))
         return searches.search(name, self, part, start, end)
+
+
+def _register_forward_search(name: str) -> None:
+    @method(name, *_BOTH, invalid="substring not found", since=version.PROPORTIONAL_FUEL)
+    def search(runtime: Runtime, self: Text, part: Value, start: int | None = None, end: int | None = None, /) -> int:
+        """It takes linear time, so it can be charged afterwards, for only the characters that it has passed."""
+        part = _needle(runtime, self, part)
+        found: int = self.find(part, start, end)
+        runtime.spend(search_cost(range(len(self))[start : end if found < 0 else found + len(part)], part))
+        if found < 0 and name == "index":
+            raise ValueError
+        return found
 
 
 def _register_affix_test(name: str) -> None:
@@ -234,6 +250,7 @@ for _name in ("isdecimal", "isnumeric"):
 for _register, _names in (
     (_register_strip, "strip lstrip rstrip"),
     (_register_search, "find rfind index rindex count"),
+    (_register_forward_search, "find index"),
     (_register_affix_test, "startswith endswith"),
     (_register_affix_removal, "removeprefix removesuffix"),
     (_register_padding, "center ljust rjust"),

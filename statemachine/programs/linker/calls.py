@@ -155,6 +155,7 @@ def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
     if not (given <= declared if cls.library == "pydantic" else given == declared):
         raise InvalidProgram(f"a new {cls.name} must be given exactly its fields")
     codec = linking.definitions.codec
+    is_in_order = list(given) == list(declared)
 
     def build(frame: Frame) -> Value:
         values = fields(frame)
@@ -163,7 +164,7 @@ def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
             model = codec.build(cls.id, values, frame.runtime)
             model.mark_unset(unset, frame.runtime)
             return model
-        return Record(frame.runtime, cls, {name: values[name] for name in cls.fields})
+        return Record(frame.runtime, cls, values if is_in_order else {name: values[name] for name in cls.fields})
 
     return build
 

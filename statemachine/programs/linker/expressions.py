@@ -27,11 +27,11 @@ from konik.statemachine.programs.operations.formatting import (
 )
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
-from konik.statemachine.programs.storage.packing import SHORT_MAX
 from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import List, Record, Tuple, integer_limit, mismatch, type_name
 from konik.statemachine.programs.values.mappings import KEY_COST, Dict, Set, is_own_token
+from konik.statemachine.programs.values.packed import NOT_PLAIN, SHORT_MAX
 
 form: Final = EXPRESSIONS.form
 
@@ -300,11 +300,14 @@ def _named_item(linking: Linking, source: Node, key: str) -> Code:
     with linking.measured() as general:
         link_index(linking, key)
     linking.cost += 1
+    may_stay_closed = version.UNOPENED_ROWS.is_in(linking.definitions.language)
 
     def read(frame: Frame) -> Value:
         value = container(frame)
         if type(value) is Dict:
             if (packed := value.packed) is not None and packed.content is None:
+                if may_stay_closed and (item := packed.scalar(key)) is not NOT_PLAIN:
+                    return item
                 packed.open(value)
             if type(value.index) is dict and (position := value.index.get(key)) is not None:
                 return value.entries[position + 1]
@@ -321,11 +324,14 @@ def _attribute(linking: Linking, source: Node, node: Node) -> Code:
     is_named = type(source) is list and source[0] in ("var", "local")
     discount = 2 if is_named and version.LOWER_FUEL.is_in(linking.definitions.language) else 0
     linking.cost -= discount
+    may_stay_closed = version.UNOPENED_ROWS.is_in(linking.definitions.language)
 
     def read(frame: Frame) -> Value:
         value = owner(frame)
         if type(value) is Record:
             if (packed := value.packed) is not None and packed.content is None:
+                if may_stay_closed and (field := packed.scalar(name)) is not NOT_PLAIN:
+                    return field
                 packed.open(value)  # Reading `fields` would do that too, by way of an exception.
             if name in (fields := value.fields):
                 field = fields[name]

@@ -1,7 +1,7 @@
 """Truth, equality, identity, order and membership."""
 
 import operator
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sized
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import NoneType
@@ -254,7 +254,7 @@ def ordered(meter: Meter, symbol: str, a: Value, b: Value) -> bool:
     raise mismatch(f"'{symbol}' not supported between instances of '{type_name(a)}' and '{type_name(b)}'", a, b)
 
 
-def search_cost(haystack: str | bytes, needle: str | bytes) -> int:
+def search_cost(haystack: Sized, needle: Sized) -> int:
     """Returns the fuel for a substring search, which is quadratic in the worst case."""
     return 2 + len(haystack) // SCAN_PER_UNIT + max(len(haystack) - len(needle) + 1, 0) * len(needle) // 128
 

@@ -85,7 +85,7 @@ def format_simply(runtime: Runtime, value: Value, specification: str) -> str | N
 
 def _magnitude(number: int | float | Decimal) -> int:
     """Estimates the fuel for the digits of a very large or very small number."""
-    if type(number) is Decimal:
+    if isinstance(number, Decimal):
         return abs(number.adjusted()) // 4
     return 0 if not number or 1e-30 < abs(number) < 1e30 else 300
 

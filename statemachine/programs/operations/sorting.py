@@ -70,7 +70,7 @@ def _converted_columns(meter: Meter, keys: list[Value], kinds: set[type]) -> lis
     if kinds == {EnumMember} and all(key.cls.mixin and not key.cls.unsupported for key in keys):
         return _host_columns(meter, [key.value for key in keys])
     if kinds == {datetime} and all(key.tzinfo is None for key in keys):
-        return _host_columns(meter, [key - datetime.min for key in keys])
+        return _host_columns(meter, [key - keys[0] for key in keys])
     return []
 
 

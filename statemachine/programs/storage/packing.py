@@ -15,11 +15,9 @@ from konik.statemachine.programs.codec.shapes import PART_COST, ContainerShape
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import OBJECT_CLASSES, HeapObject, Value
 from konik.statemachine.programs.storage.cells import PACKED, Cells, object_key
-from konik.statemachine.programs.values.packed import Packable, Packed, is_unchanged
+from konik.statemachine.programs.values.packed import SHORT_MAX, Packable, Packed, is_unchanged
 from konik.statemachine.yielding import PACE, yield_point
 
-SHORT_MAX: Final = 512
-"""The characters of a short text."""
 OPENINGS_MAX: Final = 2
 
 

@@ -7,8 +7,8 @@ from typing import Final
 
 from konik.statemachine.programs.errors import unsupported, value_error
 from konik.statemachine.programs.meter import Meter
-from konik.statemachine.yielding import paced_for
 from konik.statemachine.programs.strings.unicode import string_repr
+from konik.statemachine.yielding import paced_for
 
 _DAYS: Final = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split()
 _MONTHS: Final = "January February March April May June July August September October November December".split()

@@ -2,7 +2,8 @@
 
 A packed value has its ordinary class, but lacks the attributes for its content. Reading one of them opens the value by
 one level, and its parts are packed in turn. Operations therefore need not know about packing. Only an assignment to a
-record's field has to say that the text is outdated: a `PagedList` records its own changes.
+record's field has to say that the text is outdated: a `PagedList` records its own changes. Most rows are read only for
+some numbers or strings, which `Packed.scalar` finds without opening them.
 
 A value is decoded at once instead, at about 100 units for each small record, in these cases:
 
@@ -19,6 +20,7 @@ A value is decoded at once instead, at about 100 units for each small record, in
 from abc import abstractmethod
 from collections.abc import Callable, Iterable
 from itertools import chain
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from msgspec import Struct
@@ -34,6 +36,12 @@ TAGGED_PER_UNIT: Final = 4
 """The same for a text with tags, because each part is then visited."""
 COPIED_PER_UNIT: Final = 1_024
 
+SHORT_MAX: Final = 512
+"""The characters of a short text."""
+
+JSON_SCALARS: Final = frozenset((NoneType, bool, int, float, str))
+NOT_PLAIN: Final = object()
+
 _CONTENT: Final = frozenset(("items", "fields", "extra", "unset", "entries", "index", "first", "version"))
 
 
@@ -45,6 +53,8 @@ class Shape(Protocol):
     description: Any
     """The type's JSON, or None if its classes are those of another version of the workflow."""
     dialect: int
+    plain_keys: frozenset[str] | None
+    """The fields or keys whose value is their document, if that is a scalar without a tag. None stands for all."""
 
     def parse(self, text: str, meter: Meter) -> Any:
         """Returns the document, with its tags. `lines_of` describes the text."""
@@ -75,6 +85,17 @@ class Packed(Struct, eq=False):
     def open(self, value: Packable) -> None:
         self.meter.spend(10)
         self.shape.open(value, self)
+
+    def scalar(self, key: str) -> Value:
+        """Returns a field or an item without opening the value. Returns NOT_PLAIN if that needs more than a lookup."""
+        if (plain_keys := self.shape.plain_keys) is not None and key not in plain_keys:
+            return NOT_PLAIN
+        if (document := self._document) is None:
+            if not isinstance(self._text, str) or len(self._text) > SHORT_MAX:
+                return NOT_PLAIN  # The heap unpacks a long text that many sessions parse, and counts only openings.
+            document = self.document
+        item = document.get(key, NOT_PLAIN) if type(document) is dict else NOT_PLAIN
+        return item if type(item) in JSON_SCALARS else NOT_PLAIN
 
     @property
     def text(self) -> str:
