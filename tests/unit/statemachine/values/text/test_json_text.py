@@ -253,3 +253,9 @@ def test_a_stored_document_is_parsed_like_any_other(document):
 @given(DOCUMENTS | st.lists(st.floats()))
 def test_a_tree_is_written_like_any_document(document):
     assert outcome(json_text.write_tree, document) == outcome(json_text.write, document)
+
+
+@pytest.mark.parametrize("number", ["1.5", "0.0005", "1E7", "2e-4", "9999999.99999999999", "12345678.5"])
+def test_a_float_has_one_stored_form_in_a_long_text_and_a_short_one(number):
+    padding = f'"{"x" * 60_000}",'
+    assert json_text.normalise(f"[{padding}{number}]").replace(padding, "") == json_text.normalise(f"[{number}]")
