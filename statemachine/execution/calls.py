@@ -5,7 +5,7 @@ from functools import partial
 
 from google.protobuf.message import Message
 
-from konik.statemachine import dedup, version
+from konik.statemachine import dedup, limits, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.entry import Accepted, Command, Effect, Result, TransactionOutput, ok, rejected
 from konik.statemachine.execution import short_results
@@ -89,6 +89,8 @@ class CallRunner:
         parsed = self._read(registered, request, self._transactions.view)
         if share:
             return ok(merges.share_of(registered, parsed, reader, self._transactions.view).SerializeToString())
+        if registered.traits.may_pause:
+            reader.work_max = limits.WORK_PER_PAUSING_QUERY_MAX
         run = registered.run if registered.kind is MethodKind.QUERY else SURVEYS[method]
         answer = run(reader, parsed)
         if answer is None:

@@ -207,6 +207,9 @@ SENT_PER_ENTRY_MAX = 1_000
 WORK_PER_TRANSACTION_MAX = 10_000_000
 """The work of one transaction or query outside programs, in the units of `values/work.py`."""
 
+WORK_PER_PAUSING_QUERY_MAX = 20_000_000
+"""It lets plain JSON have as many elements as a request over gRPC."""
+
 WORK_PER_PHASE_MAX = 2_000_000
 """The work after which an entry leaves the remaining timers and messages of a phase to later entries.
 
