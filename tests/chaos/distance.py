@@ -12,7 +12,9 @@ from konik.sdk.admin.leadership import transfer_leadership
 from tests.processes.datacenters import NEAREST_ROUND_TRIP_S, measure, started
 from tests.processes.server_processes import Cluster
 
-STEPS, JOBS, JOB_BYTES, BITS_PER_S = 20, 20, 500_000, 50e6
+STEPS, BITS_PER_S = 20, 50e6
+LOADS = (20, 500_000), (4, 8_000_000)
+"""The number of jobs that start together, and the bytes of each."""
 
 
 @task
@@ -35,7 +37,7 @@ async def timed(work) -> float:
 async def main(cluster: Cluster) -> None:
     near, middle, _ = cluster.nodes
     links = await asyncio.to_thread(started, cluster, BITS_PER_S)
-    term, link_s = near.figures.term, 8 * JOBS * JOB_BYTES / BITS_PER_S
+    term = near.figures.term
     async with Client(near.client) as client, Worker(client, [step]):
         await steps.register(client)
         step_s = median([await timed((await client.start(steps)).result()) for _ in range(5)]) / STEPS
@@ -43,10 +45,11 @@ async def main(cluster: Cluster) -> None:
     for node, role in (near, "the leader"), (middle, "a follower"):
         async with Client(node.client) as client:
             await client.start(measure, "")
-            took_s = await timed(
-                asyncio.gather(*(client.start(measure, os.urandom(JOB_BYTES // 2).hex()) for _ in range(JOBS)))
-            )
-            print(f"{JOBS} large jobs through {role}: {took_s:.1f} s, {took_s / link_s:.2f} times the link's time")
+            for count, size in LOADS:
+                texts = [os.urandom(size // 2).hex() for _ in range(count)]
+                took_s = await timed(asyncio.gather(*(client.start(measure, text) for text in texts)))
+                ratio = took_s / (8 * count * size / BITS_PER_S)
+                print(f"{count} jobs of {size / 1e6:g} MB through {role}: {took_s:.1f} s, {ratio:.2f} times the link's")
     print(f"elections: {near.figures.term - term}")
     links.delay_all(0.35)
     await asyncio.sleep(3)

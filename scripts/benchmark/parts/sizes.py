@@ -14,7 +14,7 @@ import psutil
 from konik.bench.comparison import sampling
 from konik.bench.comparison.sampling import FEW_POLLS, MANY_POLLS, ONE_POLL, Window
 from konik.bench.comparison.servers import Security, Servers, new_cluster, running
-from konik.bench.comparison.tables import ROUGH_MS, Figures, Metric, Row, rows_of, without_targets
+from konik.bench.comparison.tables import COUNT, ROUGH_MS, Figures, Metric, Row, rows_of, without_targets
 from konik.bench.workers import Protocol
 from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import SettingError
@@ -22,6 +22,7 @@ from scripts.benchmark.parts.release import LATENCY_RUNS, TIME_RATIO_MAX
 from scripts.benchmark.session import PEERS, Session
 from scripts.benchmark.versions import CHECKOUT, versions
 from tests.releases.history import LAST_RELEASE
+lazy from scripts.benchmark.loads import large_flow
 
 LITTLEHORSE = "LittleHorse"
 
@@ -30,6 +31,9 @@ COLD_RAMP_UP_S = 240.0
 WARM_UP_MIN_S = 300.0
 """A JVM's CPU per task can stay level for minutes and then fall again."""
 WARM_UP_MAX_S = 1200
+
+FLOW_SECONDS_FACTOR = 3
+"""A run with 8 MB takes seconds, and a sample must span several."""
 
 
 @dataclass(frozen=True)
@@ -87,13 +91,34 @@ def part_for(sizes: Sequence[Size], description: str) -> Callable[..., Awaitable
 
         samples = await session.alternate(subjects(sizes, baseline), rounds, sample, new_clusters)
         report(session, samples, sizes, baseline)
+        if sizes is LARGE and not reference:
+            await _beside_large_values(session, rounds, seconds)
 
     part.__doc__ = description
     return part
 
 
 small = part_for(SMALL, "CPU and latency with small values, against the last release or LittleHorse.")
-large = part_for(LARGE, "CPU with large values, against the last release or LittleHorse.")
+large = part_for(LARGE, "CPU with large values, and the delay of other runs beside values of 8 MB.")
+
+
+async def _beside_large_values(session: Session, rounds: int, seconds: float) -> None:
+    """No release takes values of 8 MB, so the baseline is the time in which one of them is replicated and applied."""
+
+    async def sample(python: str) -> Figures:
+        async with new_cluster(python, Security.PLAIN, session.directory) as servers:
+            return await large_flow.sample(servers.addresses, FLOW_SECONDS_FACTOR * seconds)
+
+    [samples] = (await session.alternate({CHECKOUT: sys.executable}, rounds, sample)).values()
+    metrics = [
+        Metric("Small runs alone, 99th percentile", "alone_ms", ROUGH_MS),
+        Metric("Small runs beside a flow of 8 MB values, 99th percentile", "beside_ms", ROUGH_MS),
+        Metric("Elections beside that flow", "elections", COUNT, 0),
+    ]
+    session.report(("Metric", CHECKOUT), rows_of(metrics, samples))
+    delays, starts = ([each[figure] for each in samples] for figure in ("delay_ms", "one_ms"))
+    delay = Row("Delay of small runs by that flow, 99th percentile", ROUGH_MS, delays, starts, at_most=1)
+    session.report(("Metric", CHECKOUT, "One start with 8 MB"), [delay])
 
 
 def subjects(sizes: Sequence[Size], baseline: str) -> dict[str, tuple[str, Style, Size]]:
