@@ -587,6 +587,7 @@ class Context(Reader):
         size = message.ByteSize()
         if size + grows_by > self.bytes_max:
             self.require_capacity(table, size + grows_by, self._large_bytes(table, key, message))
+            yield_point()
         self.spend(work.PER_OBJECT + size // work.STORED_BYTES_PER_UNIT)
         self.save(table, key, message)
 

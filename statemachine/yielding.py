@@ -13,6 +13,7 @@ from greenlet import getcurrent, greenlet
 PACE: Final = 2_048
 """The items between two yield points, for work that takes a few microseconds for each."""
 _SECTION_CHARACTERS: Final = 32_768
+_BYTES_WITHOUT_YIELD_MAX: Final = 500_000
 
 
 class Pausable[T]:
@@ -145,3 +146,9 @@ def sort_by(positions: list[int], keys: list[Any], reverse: bool = False) -> Non
             yield_point()
         width *= 8
     positions.sort(key=keys.__getitem__, reverse=reverse)
+
+
+def yield_after(size: int) -> None:
+    """A yield point between two steps that each copy, search or hash so many bytes. Small values skip it."""
+    if size > _BYTES_WITHOUT_YIELD_MAX:
+        yield_point()

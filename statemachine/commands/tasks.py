@@ -52,6 +52,7 @@ from konik.statemachine.timing import timers
 from konik.statemachine.values.errors import InvalidValue, MalformedJson, ValueTooLarge
 from konik.statemachine.values.ingest import ingest, ingest_output
 from konik.statemachine.values.work import WorkExceeded
+from konik.statemachine.yielding import yield_after
 
 
 # LittleHorse's workers retry a report only at the node that gave them the task, so a draining node must accept it.
@@ -273,6 +274,7 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus, bytes_m
     if result is not None and (context.command is None or entrances.may_need_check(context.command.request)):
         if problem := _problem(task, _values(request, result)):
             return _unusable(attempt, VAR_SUB_ERROR, problem)
+    yield_after(len(context.command.request) if context.command else 0)
     if result == "exception":
         attempt.exception.CopyFrom(request.exception)
         attempt.exception.content.CopyFrom(_storable(context, request.exception.content, "content"))

@@ -20,6 +20,7 @@ from konik.statemachine.security import access, audit, identity, narrowing
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.topology import routes, routing
 from konik.statemachine.version.requests import Requests
+from konik.statemachine.yielding import yield_after
 
 Shortcut = Callable[[EntryProgress, Context, Command, Message], bytes | StoredAnswer | None]
 """Runs an admitted command in place of its method, or returns None."""
@@ -156,9 +157,11 @@ class CallRunner:
             request = self._read(method, command.request, self._transactions.view)
         if (answered := self._shortcut(progress, context, command, request)) is not None:
             return answered
+        yield_after(len(command.request))
         if entrances.may_need_check(command.request):
             ownership.require_own_objects(context, request)
             final_values.require_trusted(context, request)
+        yield_after(len(command.request))
         answer = method.run(context, request)
         return answer if isinstance(answer, StoredAnswer) else answer.SerializeToString(deterministic=True)
 

@@ -23,6 +23,7 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.storage import keys, tables
@@ -30,6 +31,7 @@ from konik.statemachine.values import work
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import parts
 from konik.statemachine.values.walk import walk
+from konik.statemachine.yielding import PACE, yield_point
 
 _ESCAPED_LETTER: Final = re.compile(rb"\\u00(?:24|5[cC]|[67])")
 """JSON can spell `$`, a backslash and each lower-case letter as an escape."""
@@ -110,11 +112,18 @@ def of_call(call: TaskRun, values: Iterable[VariableValue]) -> Entrance:
 
 def members(reader: Reader, value: VariableValue, names: Collection[str]) -> Iterator[object]:
     """Yields the members with these names, of all objects in the value. The command refuses malformed JSON."""
-    if not may_need_check(value.SerializeToString()):
+    if not may_need_check(raw := value.SerializeToString()):
         return
+    # Many a large value has the word "stored" in a string, and walking it would take most of a transaction's work.
+    if len(raw) > limits.OBJECT_BYTES_MAX and version.LARGE_RUNS.is_active(reader.txn):
+        yield_point()
+        if not any(name.encode() in raw for name in names) and _ESCAPED_LETTER.search(raw) is None:
+            return
     reader.spend(work.of_walking(value))
     pending: list[object] = [value]
-    for part in pending:
+    for count, part in enumerate(pending, 1):
+        if not count % PACE:
+            yield_point()
         match part:
             case VariableValue() if text := part.json_obj or part.json_arr:
                 with suppress(ValueError):

@@ -118,10 +118,10 @@ class StraightPath:
 def _execute(progress: EntryProgress, context: Context, request: Message) -> bytes | StoredAnswer:
     assert context.command is not None
     handler, raw = HANDLERS[context.command.method], context.command.request
-    if not handler.request.fits(raw):
-        raise Declined("request")
     if len(raw) > limits.OBJECT_BYTES_MAX:
         raise Declined("large value")
+    if not handler.request.fits(raw):
+        raise Declined("request")
     if entrances.may_need_check(raw):
         raise Declined("stored value")
     return handler.run(progress, context, request)

@@ -22,7 +22,7 @@ from konik.statemachine.values.value import (
     with_tags_of,
 )
 from konik.statemachine.values.work import WorkMeter
-from konik.statemachine.yielding import yield_point
+from konik.statemachine.yielding import yield_after, yield_point
 
 _FIRST_SECOND = -62_135_596_800
 """0001-01-01T00:00:00Z, the earliest timestamp that protobuf allows."""
@@ -129,7 +129,9 @@ def _normal_json(
 ) -> VariableValue:
     meter.spend(len(text) // work.COPIED_BYTES_PER_UNIT + work.json_elements(text) * work.PER_WRITTEN_ELEMENT)
     try:
+        yield_after(len(text))
         normal = json_text.normalise(text, bytes_max)
+        yield_after(len(text))
         return NULL if normal is None else make(normal)
     except (ValueError, EvaluationError) as error:
         raise MalformedJson(f"{what}: {refusal}: {error}") from error

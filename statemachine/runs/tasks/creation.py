@@ -22,6 +22,7 @@ from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.yielding import yield_after
 
 
 def create(
@@ -132,6 +133,7 @@ def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatur
         if run.plan.has_large_values and (size := size + value.ByteSize()) > (most := limits.LARGE_VALUE_BYTES_MAX):
             message = f"the arguments of {task_def.id.name} exceed the limit of {most:,} bytes"
             raise size_refusal(run.context.txn, f"{message}. Pass less in each call. {limits.USE_STORED}")
+        yield_after(size)
         filled = task_run.input_variables.add()
         filled.var_name = name
         filled.value.CopyFrom(value)

@@ -15,6 +15,7 @@ from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
 from konik.statemachine.values.value import kind, kind_name
+from konik.statemachine.yielding import yield_after
 
 _SCALARS: Final = frozenset({STR, INT, DOUBLE, BOOL})
 
@@ -64,6 +65,7 @@ def index_text(value: VariableValue) -> str:
     text = to_text(value)
     if len(text) <= INDEX_TEXT_CHARACTERS_MAX:
         return text
+    yield_after(len(text))
     digest = hashlib.sha256(text.encode("utf-8")).hexdigest()
     return text[:INDEX_TEXT_CHARACTERS_MAX] + digest[:INDEX_TEXT_DIGEST_CHARACTERS]
 

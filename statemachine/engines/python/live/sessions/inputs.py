@@ -24,6 +24,7 @@ from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import variables
 from konik.statemachine.values import work
 from konik.statemachine.values.value import without_unset
+from konik.statemachine.yielding import yield_after
 
 _PLAIN_CASES: Final = {"bool": bool, "int": int, "double": float, "str": str, "bytes": bytes}
 
@@ -80,6 +81,7 @@ def _fits_as_it_is(definitions: Definitions, name: str, value: VariableValue) ->
     if declared is None or case is None:
         return True
     if text := value.json_obj or value.json_arr:
+        yield_after(len(text))
         shape = definitions.codec.shapes.of_whole(declared, case == "json_arr", definitions.language)
         return shape is not None and shape.matches(text)
     return isinstance(declared, ScalarType) and declared.kind is _PLAIN_CASES.get(case)
