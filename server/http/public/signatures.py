@@ -14,7 +14,7 @@ TOLERANCE_SECONDS: Final = 300
 
 
 class SignatureCheck:
-    """The signatures of one request. Each method raises Problem."""
+    """The signatures of one request."""
 
     def __init__(self, scheme: str, keys: Sequence[bytes], headers: Mapping[str, str], now_s: float) -> None:
         self._scheme = scheme
@@ -35,8 +35,6 @@ class SignatureCheck:
             self._given = [value for name, _, value in items if name == "v1"]
         else:
             self._given = re.findall(r"^sha256=(.+)", headers.get("x-hub-signature-256", ""))
-        if not self._given:
-            raise Problem.of(Code.UNAUTHENTICATED, f"the request has no {scheme} signature")
         self._hashes = [hmac.new(key, signed, "sha256") for key in keys]
 
     async def hashing(self, body: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
@@ -47,7 +45,9 @@ class SignatureCheck:
             yield chunk
 
     def verify(self) -> None:
-        """Requires that one signature fits one key. Call it after the whole body."""
+        """Raises Problem unless one signature fits one key. Call it after the whole body."""
+        if not self._given:
+            raise Problem.of(Code.UNAUTHENTICATED, f"the request has no {self._scheme} signature")
         digests = [running.digest() for running in self._hashes]
         expected = [b64encode(digest) if self._scheme == "standard" else digest.hex().encode() for digest in digests]
         if not any(hmac.compare_digest(right, text.encode("latin-1")) for right in expected for text in self._given):
