@@ -11,7 +11,7 @@ from konik.api.pb.webhooks_pb2 import (
     WebhookRoute,
 )
 from konik.api.programs import webhook_routes
-from konik.statemachine import meta
+from konik.statemachine import meta, version
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
@@ -53,7 +53,7 @@ def list_webhooks(reader: Reader, request: ListWebhooksRequest) -> WebhookList:
         if not routes:
             return None
         answer = shown(reader, webhook, routes)
-        if request.with_selections:
+        if request.with_selections and version.WEBHOOK_EXCERPTS.is_active(reader.txn):
             answer.selections.extend(selection_of(reader, route) for route in routes)
         return answer.SerializeToString(deterministic=True)
 

@@ -625,6 +625,8 @@ PLAIN_REGISTRATION: Final = Change(9)
 """A WfSpec without a fingerprint becomes the current version, as on LittleHorse, even if it repeats an earlier one."""
 QUICK_CONVERSIONS: Final = Change(9)
 """The conversion of a delivery counts no work for the parts that its type does not describe."""
+WEBHOOK_EXCERPTS: Final = Change(9)
+"""A delivery can have only the selected parts of a body that is too large to store."""
 RETENTION_PROGRESS: Final = Change(9)
 """A bulk job that applies a retention records the start time of the last run that it has passed."""
 LARGE_RUNS: Final = Change(9)

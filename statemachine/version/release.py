@@ -257,7 +257,6 @@ _ADDED_IN_8: Final = {
 
 _ADDED_IN_9: Final = {
     "DeliverWebhookRequest": "excerpt",
-    "ListWebhooksRequest": "with_selections",
     "WebhookExcerpt": "body_bytes selection lacks_content",
     "VariableValue": "omitted_bytes",
     "LHTaskError": "is_too_large",

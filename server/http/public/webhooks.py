@@ -26,7 +26,7 @@ from konik.server.http.plain.responses import Problem, no_content, success
 from konik.server.http.public import webhook_reader
 from konik.server.http.public.requests import PublicRequest
 from konik.server.http.public.signatures import SignatureCheck
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.rejection import Code, not_found
 from konik.statemachine.security.identity import CallerIdentity
@@ -110,7 +110,8 @@ async def _excerpt(
     if (current := await _current(exchange, ListWebhooksRequest(name=name, with_selections=True))) is None:
         return None
     if not current.selections:
-        message = "a body of over 1 MB needs version 9 of the state machine. Finish the cluster's upgrade"
+        needed = version.WEBHOOK_EXCERPTS.version
+        message = f"a body of over 1 MB needs version {needed} of the state machine. Finish the cluster's upgrade"
         raise Problem.of(Code.UNAVAILABLE, message)
     return await webhook_reader.read_excerpt(current, body, github_event)
 

@@ -21,6 +21,7 @@ from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.public.budgets import Budgets
 from konik.server.http.public.listener import PublicRoutes
 from konik.server.http.public.requests import PublicServices
+from konik.statemachine import version
 from konik.statemachine.entry import ok, refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
@@ -234,6 +235,12 @@ def test_of_a_large_body_only_the_selected_parts_enter_the_log(node):
     assert node.send("github", form, github(form, "pull_request")) == 200
     assert (node.kit.start(buy, "a").result, node.kit.start(release, 7).status) == (5, "COMPLETED")
     assert len(node.logged) == 2 and not any(b"marker" in request for request in node.logged)
+
+
+def test_a_large_body_waits_for_the_end_of_an_upgrade(node, monkeypatch):
+    monkeypatch.setattr(version, "WEBHOOK_EXCERPTS", version.Change(version.KNOWN + 1))
+    body = BODY + " " * (1 << 20)
+    assert (node.send("bank", body, standard(body)), node.logged) == (503, [])
 
 
 def test_a_refusal_is_freed_without_the_garbage_collector(node):

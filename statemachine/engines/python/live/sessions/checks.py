@@ -1,7 +1,6 @@
 """Checks an input, an answer or an event with the codec of the version that will read it."""
 
 import json
-import sys
 from collections.abc import Iterable, Mapping
 from itertools import filterfalse, islice
 from typing import Final
@@ -29,6 +28,8 @@ from konik.statemachine.yielding import with_yield_points, yield_point
 SMALLER_RESULT: Final = "a smaller result"
 
 _NUMBER_OUTLINE: Final = bytes.maketrans(b"123456789E", b"000000000e")
+_MANY_DIGITS: Final = b"0" * 15
+"""A float keeps every number that has fewer digits and no exponent."""
 
 
 def of_answer(
@@ -186,7 +187,7 @@ def _rounded(context: Context, values: Iterable[VariableValue]) -> set[float]:
     for text in filter(None, (each.json_obj or each.json_arr for each in values)):
         context.spend(work.PER_PART * work.json_elements(text))
         outline = text.encode().translate(_NUMBER_OUTLINE, b".")
-        if b"0e" in outline or b"0" * sys.float_info.dig in outline:  # A float keeps any other number.
+        if b"0e" in outline or _MANY_DIGITS in outline:
             yield_point()
             json.loads(text, parse_float=note, parse_int=note)
     return {float(each) for each in filterfalse(with_yield_points(is_kept_by_float), numbers)}
