@@ -8,7 +8,7 @@ from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.sdk import KonikError, parallel, sleep, task, undo, workflow
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live.scheduling import computations
+from konik.statemachine.engines.python.live.computations import queue
 from konik.statemachine.programs import meter
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -125,7 +125,7 @@ def too_large(size: int) -> int:
 
 
 def test_a_collection_and_a_heap_beyond_their_limits_hold_the_run(monkeypatch):
-    monkeypatch.setattr(computations, "HEAP_BYTES_MAX", 100_000)
+    monkeypatch.setattr(queue, "HEAP_BYTES_MAX", 100_000)
     cluster = Cluster(too_long, too_large)
     assert cluster.start(too_long, 250_001).is_held and cluster.start(too_large, 1_000).is_held
     assert sorted(each.error.split()[2] for each in cluster.incidents()) == ["collection", "values"]

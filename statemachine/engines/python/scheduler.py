@@ -21,6 +21,7 @@ from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import paused_threads, states, timeouts, transitions
+from konik.statemachine.engines.python.live.computations import queue, slices
 from konik.statemachine.engines.python.live.control import (
     abort,
     blocks,
@@ -35,13 +36,11 @@ from konik.statemachine.engines.python.live.history import node_runs, pruning
 from konik.statemachine.engines.python.live.repairs import continuations, rescue, stalls
 from konik.statemachine.engines.python.live.scheduling import (
     backlog,
-    computations,
     external_events,
     races,
     threads,
     validations,
 )
-from konik.statemachine.engines.python.live.sessions import slices
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
 from konik.statemachine.engines.python.live.steps import STEPS, group, restarts, simple, waits
@@ -91,9 +90,9 @@ def wake(run: Run, number: int, first_turn: Callable[[Run, int], list[int]] | No
     backlog.rest_if_overspent(context)
 
 
-@computations.SLICE.on_receipt(otherwise=computations.on_slice_failed)
+@queue.SLICE.on_receipt(otherwise=queue.on_slice_failed)
 def _on_slice(context: Context, request: Empty) -> None:
-    computations.take_slice(context, move)
+    queue.take_slice(context, move)
 
 
 def move(run: Run, number: int) -> list[int]:

@@ -11,6 +11,7 @@ from decimal import Decimal
 from typing import Final, NamedTuple
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.spellings import folded
 from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
 from konik.statemachine.programs.codec.choices import BackReference, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
@@ -19,7 +20,6 @@ from konik.statemachine.programs.codec.models import CheckedType
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.tags import Tagged
-from konik.statemachine.programs.codec.verdicts import folded
 from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, VARIABLE, Dialect, WireType, attempt
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter

@@ -10,6 +10,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from konik.api.programs.notes import Note
+from konik.api.programs.spellings import folded
 from konik.statemachine.programs.codec.choices import UnionType
 from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
@@ -56,11 +57,6 @@ def refused_names(of: RecordType, given: dict[str, Document], note: Note, meter:
     meter.spend(len(fields) + len(names))
     refused = {name for name in names if type(name) is str and name in given and name not in fields}
     return {key: field.name for key, field in fields.items() if key not in given and field.name in refused}
-
-
-def folded(key: str) -> bytes:
-    """Only ASCII letters count, because Unicode's tables depend on Python's version."""
-    return key.encode(errors="replace").replace(b"_", b"").lower()
 
 
 def doubt(

@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
+from konik.statemachine.engines.python.live.computations.paused import PausedSession
 from konik.statemachine.engines.python.live.scheduling import backlog, wakeups
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
-from konik.statemachine.engines.python.live.sessions.paused import PausedSession
 from konik.statemachine.limits import budget
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.runs.wf_runs import TERMINAL, Run

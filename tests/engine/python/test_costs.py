@@ -5,7 +5,7 @@ import pytest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.security_pb2 import PutTenantRequest
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from tests.engine.python.specs import (
     INDEX,
     Python,
@@ -53,7 +53,9 @@ def test_an_endless_loop_yields_and_rests_and_can_be_terminated(engine, nodes, m
 
 
 @pytest.mark.slow
-def test_a_long_computation_makes_its_tenant_rest_longer_only_while_another_tenant_is_active(engine):
+def test_a_long_turn_makes_its_tenant_rest_longer_only_while_another_tenant_is_active(engine, monkeypatch):
+    monkeypatch.setattr(version, "COMPUTATION_QUEUE", version.Change(version.KNOWN + 1))
+
     def rest_ms(id):
         started_ms = engine.now_ms
         engine.start(id, "spin")

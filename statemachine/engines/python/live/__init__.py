@@ -5,6 +5,7 @@ below imports only the lines under it.
 
     states.py repairs/                  what a woken thread does next; rescues, and stuck runs
     transitions.py                      from one step to the next
+    computations/                       long sessions, in slices
     paused_threads.py timeouts.py       what else can happen at a step
     steps/                              each type of step
     control/                            aborts, pauses, interrupts, held failures and permits

@@ -11,10 +11,11 @@ from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import timeouts
+from konik.statemachine.engines.python.live.computations import slices
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.live.history import node_runs, pruning
 from konik.statemachine.engines.python.live.scheduling import threads
-from konik.statemachine.engines.python.live.sessions import recording, slices
+from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.live.steps import STEPS, batches
 from konik.statemachine.moves.handover import migration_plans

@@ -1,4 +1,4 @@
-"""The queue of long computations, which `sessions/slices.py` runs in slices.
+"""The queue of long computations, which `slices.py` runs in slices.
 
 While a run has a computation, its other threads and its handlers wait, as they would in Python. Other runs do not: the
 queue has a rest of its own, which leaves them half of a busy partition's time.
@@ -21,9 +21,9 @@ from konik.api.pb.internal_pb2 import Computation, Timer
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import limits, messages, meta
 from konik.statemachine.context import Context
+from konik.statemachine.engines.python.live.computations.paused import PausedSession
 from konik.statemachine.engines.python.live.scheduling import backlog, wakeups
 from konik.statemachine.engines.python.live.sessions.host import RunHost
-from konik.statemachine.engines.python.live.sessions.paused import PausedSession
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX
 from konik.statemachine.programs.probe import ProbingSession

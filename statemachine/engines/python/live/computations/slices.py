@@ -1,10 +1,10 @@
 """Spreads a long computation over several log entries, so that other commands can come between them.
 
 A program cannot be stored halfway. Instead, a session gets an allowance of fuel. If it needs more, its transaction is
-rolled back, and repeated only up to the thread's last stopping point. There the thread joins the queue of
-`scheduling/computations.py`, which tries its turn again and again, each time with a greater allowance. The state has
-only that number, and the attempt that finishes is an ordinary turn. So that no attempt starts over, a replica keeps the
-unfinished session in memory (`paused.py`).
+rolled back, and repeated only up to the thread's last stopping point. There the thread joins `queue.py`,
+which tries its turn again and again, each time with a greater allowance. The state has only that number, and the
+attempt that finishes is an ordinary turn. So that no attempt starts over, a replica keeps the unfinished session in
+memory (`paused.py`).
 
 A session that reaches a limit, or whose run is aborted, keeps only the writes of its first `limits.FUEL_KEPT_MAX`. They
 include the `undo` for the step before it, which an abort needs, and leave out the bulk that has made it fail.
@@ -18,11 +18,12 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.kernel.flow import Advance
+from konik.statemachine.engines.python.live.computations import queue
+from konik.statemachine.engines.python.live.computations.paused import PausedSession
+from konik.statemachine.engines.python.live.computations.queue import QueuedTurn
 from konik.statemachine.engines.python.live.control import abort
-from konik.statemachine.engines.python.live.scheduling import backlog, computations
-from konik.statemachine.engines.python.live.scheduling.computations import QueuedTurn
+from konik.statemachine.engines.python.live.scheduling import backlog
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
-from konik.statemachine.engines.python.live.sessions.paused import PausedSession
 from konik.statemachine.limits import budget
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import current_node
@@ -51,7 +52,7 @@ def _may_pass(run: Run, number: int) -> bool:
         return True
     if not version.COMPUTATION_QUEUE.is_active(run.context.txn):
         return released.stop(run, number)
-    computations.enqueue(run, number)
+    queue.enqueue(run, number)
     return False
 
 
@@ -108,7 +109,7 @@ def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work
     result = session.resume(run, programs, current.allowance)
     if result is None:
         if (reason := _reason_to_stop(run, thread, session)) is None:
-            raise computations.Unfinished(session)
+            raise queue.Unfinished(session)
         current.has_computed = current.is_stopped = True
         node, _, logger = session.stop()
         return node, reason, logger
@@ -119,7 +120,7 @@ def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work
         current.long_program = session.programs.program
         if failure is not None and failures.is_limit(failure):
             if not flow.is_caught(run.plan, thread.thread_spec_name, node.name, failure):
-                raise computations.LimitReached(failure)
+                raise queue.LimitReached(failure)
     return result
 
 
