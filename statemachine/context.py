@@ -471,6 +471,10 @@ class Context(Reader):
         self._slots = {}
         self.derived.clear()
 
+    def bytes_in_memory(self) -> int:
+        """Returns the stored size of the objects that this context has parsed."""
+        return sum(len(slot.stored or b"") for slot in self._slots.values())
+
     def uncommitted_keys(self) -> list[bytes]:
         return [*self.txn.written, *self._changed]
 
@@ -608,7 +612,11 @@ class Context(Reader):
 
     def next_arrival(self) -> bytes:
         """Returns bytes that sort by time, and within one millisecond by the order of the log."""
-        return keys.long(self.now_ms) + keys.long(self.index) + keys.number(self.next_number())
+        return keys.long(self.now_ms) + self.next_place()
+
+    def next_place(self) -> bytes:
+        """Returns bytes that sort by the order of the log."""
+        return keys.long(self.index) + keys.number(self.next_number())
 
     def new_id(self) -> str:
         """Returns a unique id of 32 hexadecimal digits.

@@ -392,12 +392,14 @@ class OfferInquiry(_message.Message):
     def __init__(self, known: _Optional[_Union[EventOfferAnswer, _Mapping]] = ...) -> None: ...
 
 class Turn(_message.Message):
-    __slots__ = ("node_run_id", "order")
+    __slots__ = ("node_run_id", "order", "requested_at")
     NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     ORDER_FIELD_NUMBER: _ClassVar[int]
+    REQUESTED_AT_FIELD_NUMBER: _ClassVar[int]
     node_run_id: _ids_pb2.NodeRunId
     order: bytes
-    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., order: _Optional[bytes] = ...) -> None: ...
+    requested_at: bytes
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., order: _Optional[bytes] = ..., requested_at: _Optional[bytes] = ...) -> None: ...
 
 class KeptValue(_message.Message):
     __slots__ = ("value", "masked")
@@ -1044,20 +1046,22 @@ class ServedVersions(_message.Message):
     def __init__(self, revisions: _Optional[_Iterable[int]] = ..., unnamed: _Optional[int] = ...) -> None: ...
 
 class Computation(_message.Message):
-    __slots__ = ("id", "tenant", "thread", "spent", "time_ms", "limit")
+    __slots__ = ("id", "tenant", "thread", "spent", "time_ms", "limit", "turns")
     ID_FIELD_NUMBER: _ClassVar[int]
     TENANT_FIELD_NUMBER: _ClassVar[int]
     THREAD_FIELD_NUMBER: _ClassVar[int]
     SPENT_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    TURNS_FIELD_NUMBER: _ClassVar[int]
     id: bytes
     tenant: str
     thread: _ids_pb2.NodeRunId
     spent: int
     time_ms: int
     limit: _node_run_pb2.Failure
-    def __init__(self, id: _Optional[bytes] = ..., tenant: _Optional[str] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., spent: _Optional[int] = ..., time_ms: _Optional[int] = ..., limit: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ...) -> None: ...
+    turns: _containers.RepeatedCompositeFieldContainer[Turn]
+    def __init__(self, id: _Optional[bytes] = ..., tenant: _Optional[str] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., spent: _Optional[int] = ..., time_ms: _Optional[int] = ..., limit: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., turns: _Optional[_Iterable[_Union[Turn, _Mapping]]] = ...) -> None: ...
 
 class DetachedWork(_message.Message):
     __slots__ = ("purpose", "spent", "time_ms", "used_ms", "position")

@@ -357,6 +357,9 @@ FUEL_PER_BUSY_SLICE_MAX = 25_000
 
 FUEL_PER_IDLE_SLICE = 150_000
 
+REPARSED_BYTES_PER_FUEL = 50
+"""A slice is longer by one unit for this many bytes that its turn loads before the session."""
+
 COMPUTED_FUEL_PER_MS = 2_500
 """The pace of that queue on a busy partition. A replica computes twice as fast, or faster."""
 

@@ -80,5 +80,5 @@ def _in_query[R: (RepairResult, StepVariables)](
         run = wf_runs.require(context, id)
         standalone.require_code(run.plan)
         purpose = workspace.purpose_of(run, request)
-    home = keys.WF_RUN + keys.text(reader.tenant) + keys.text_prefix(keys.wf_run_text(id).partition("_")[0])
+    home = keys.WF_RUN + keys.text(reader.tenant) + keys.text_prefix(keys.root_text(id))
     return detached.query(reader, home, purpose, (subject, reader.identity), retrace)

@@ -87,7 +87,7 @@ def is_own_form(reader: Reader, wf_run: WfRun, form: UserTaskRun) -> bool:
 
 def root_of(id: WfRunId) -> WfRunId:
     """The id of a requester's run has no `_`, so it is the start of each descendant's id, however that is split."""
-    return WfRunId(id=keys.wf_run_text(id).partition("_")[0])
+    return WfRunId(id=keys.root_text(id))
 
 
 def offered(plan: Plan) -> Iterator[str]:

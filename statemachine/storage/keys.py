@@ -289,6 +289,11 @@ def wf_run_text(wf_run_id: WfRunId) -> str:
     return "_".join(reversed(parts))
 
 
+def root_text(wf_run_id: WfRunId) -> str:
+    """The start of the id that a WfRun shares with all other runs of its home."""
+    return wf_run_text(wf_run_id).partition("_")[0]
+
+
 def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
     """Returns the prefix of all keys that belong to one WfRun."""
     return wf_run_by_text(tenant, wf_run_text(wf_run_id) if wf_run_id.HasField("parent_wf_run_id") else wf_run_id.id)

@@ -1,4 +1,4 @@
-"""Measures the longest log entry of workflows that use all their fuel on the slowest operands of one operation.
+"""Measures the longest pause of a node in workflows that use all their fuel on the slowest operands of one operation.
 
 `make benchmark` also runs this file with the last release's interpreter, so it may use only what that release has.
 Add a case for each charge that you lower.
@@ -12,10 +12,15 @@ from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
+from functools import partial
+from importlib import import_module
+from importlib.util import find_spec
 from uuid import UUID
 
-from konik.sdk import RunFailed, task, workflow
+from konik.sdk import task, workflow
 from konik.testing import Cluster
+
+YIELDING = "konik.statemachine.yielding"
 
 CASES = {}
 
@@ -213,22 +218,29 @@ def subtracting_a_large_set() -> None:
 
 
 def longest_ms(flow):
-    cluster, longest = Cluster(flow, retries=False), 0.0
+    """A pause ends with its log entry, or at a yield point in a release that has those."""
+    cluster, longest, start = Cluster(flow, retries=False), 0.0, 0.0
     apply = cluster.engine.apply
 
-    def timed(*commands, **options):
-        nonlocal longest
-        start = time.thread_time()
-        results = apply(*commands, **options)
+    def end_pause():
+        nonlocal longest, start
         longest = max(longest, time.thread_time() - start)
+        start = time.thread_time()
+
+    def timed(*commands, **options):
+        nonlocal start
+        start = time.thread_time()
+        work = partial(apply, *commands, **options)
+        results = work() if fiber is None else fiber.run(work, end_pause)
+        end_pause()
         return results
 
+    fiber = import_module(YIELDING).Fiber() if find_spec(YIELDING) else None
     cluster.engine.apply = timed
     gc.collect()
-    try:
-        _ = cluster.start(flow).result
-    except RunFailed as error:
-        assert "fuel limit" in str(error), error
+    run = cluster.start(flow)
+    errors = [incident.error for incident in cluster.incidents()]
+    assert run.status == "COMPLETED" or any("limit" in error for error in errors), errors
     return 1000 * longest
 
 

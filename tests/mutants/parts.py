@@ -386,8 +386,8 @@ _APPLYING = (
     Mutant(
         "entries are applied in slices",
         "konik.cluster.applier",
-        "if self._clock.monotonic() >= until and not self._is_founding:",
-        "if False:",
+        "            if self._is_slice_over():",
+        "            if False:",
         APPLIER + "test_a_long_entry_is_applied_in_slices_and_counts_only_when_it_is_done",
     ),
     Mutant(
@@ -414,8 +414,8 @@ _APPLYING = (
     Mutant(
         "a half applied entry goes with the state that it was applied to",
         "konik.cluster.applier",
-        "        self._steps = None\n        self.machine.replaced()\n",
-        "        self.machine.replaced()\n",
+        "        self._steps = None\n        self._fiber.abandon()\n",
+        "        self._fiber.abandon()\n",
         APPLIER + "test_an_entry_that_is_half_applied_when_the_state_is_replaced_is_never_finished",
     ),
     Mutant(

@@ -116,7 +116,7 @@ async def workers(session: Session, against: str = LAST_RELEASE, rounds: int = 3
 
 
 async def pauses(session: Session, against: str = LAST_RELEASE, rounds: int = 3) -> None:
-    """The longest entry of workflows that use all their fuel, against the last release."""
+    """The longest pause of workflows that use all their fuel, against the last release."""
 
     async def sample(python: str) -> Figures:
         cases = json.loads(await output_of(python, IN_MEMORY / "longest_pauses.py"))

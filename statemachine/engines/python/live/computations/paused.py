@@ -7,14 +7,11 @@ computes the same result and fuel.
 from collections.abc import Callable, Iterable
 from typing import Any, Final, cast
 
-from google.protobuf.message import Message
-
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.programs.host import Host
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.yielding import Pausable
 
 _PARTS: Final = {"get": keys.PART_HEAP, "variable": keys.PART_VARIABLE, "task_result": keys.PART_TASK_RUN}
@@ -34,18 +31,14 @@ class _Recorder:
     def __getattr__(self, name: str) -> Callable[..., object]:
         def call(*arguments: Any) -> object:
             answer = getattr(self.host, name)(*arguments)
-            self.answers.setdefault(name, {})[arguments] = _comparable(answer)
+            self.answers.setdefault(name, {})[arguments] = answer
             return answer
 
         return call
 
     def agrees_with(self, host: Host, name: str) -> bool:
         ask = getattr(host, name)
-        return all(_comparable(ask(*arguments)) == answer for arguments, answer in self.answers[name].items())
-
-
-def _comparable(answer: object) -> object:
-    return canonical(answer) if isinstance(answer, Message) else answer
+        return all(ask(*arguments) == answer for arguments, answer in self.answers[name].items())
 
 
 class PausedSession[T]:

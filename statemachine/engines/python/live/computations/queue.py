@@ -17,12 +17,12 @@ from typing import Any, Final
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import NodeRunId
-from konik.api.pb.internal_pb2 import Computation, Timer
+from konik.api.pb.internal_pb2 import Computation, Timer, Turn
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import limits, messages, meta
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.computations.paused import PausedSession
-from konik.statemachine.engines.python.live.scheduling import backlog, wakeups
+from konik.statemachine.engines.python.live.scheduling import backlog, turns, wakeups
 from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX
@@ -71,7 +71,7 @@ class LimitReached(Exception):
 
 def enqueue(run: Run, number: int) -> None:
     context = run.context
-    run.wf_run.computation = id = context.next_arrival()
+    run.wf_run.computation = id = context.next_place()
     run.save()
     backlog.defer_first(run, number)
     thread = NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=number)
@@ -86,6 +86,7 @@ def take_slice(context: Context, turn: Callable[[Run, int], list[int]]) -> None:
     key, row = found
     counter, now_ms = context.counter, context.now_ms
     paused = _take_paused(context, key, row)
+    context.start_over(counter, 0)  # The objects that earlier transactions have loaded would count for the slice.
     fuel = _slice_fuel(context, row)
     current = QueuedTurn(row.spent + fuel, paused, row.limit if row.HasField("limit") else None)
     context.now_ms = row.time_ms or now_ms
@@ -93,16 +94,19 @@ def take_slice(context: Context, turn: Callable[[Run, int], list[int]]) -> None:
     try:
         _attempt(context, row, current, turn)
         fuel = max(context.fuel - row.spent, 0)
-        _leave(context, key, row)
+        _finish(context, key, row)
     except Unfinished as unfinished:
         context.start_over(counter, 0)
-        row.spent = current.allowance
+        fuel = unfinished.session.allowance - row.spent
+        row.spent = unfinished.session.allowance
         row.time_ms = context.now_ms if unfinished.session.has_read_clock else 0
         kept = _continue(context, key, row, unfinished.session)
     except LimitReached as reached:
         context.start_over(counter, 0)
         _leave(context, key, row)
-        _join(context, 0, Computation(id=row.id, tenant=row.tenant, thread=row.thread, limit=reached.failure))
+        row.spent = row.time_ms = 0
+        row.limit.CopyFrom(reached.failure)
+        _join(context, 0, row)
     finally:
         context.now_ms = now_ms
         if paused is not None and paused is not kept:
@@ -115,9 +119,30 @@ def on_slice_failed(context: Context, request: Empty, reason: str) -> None:
     """Fails the run, as for any other turn that cannot be stored, and lets the queue continue."""
     if (found := _first(context)) is not None:
         key, row = found
-        _leave(context, key, row)
+        _finish(context, key, row)
         dispatch.fail(context, row.thread.wf_run_id, reason)
         _rest(context, 0)
+
+
+@turns.TURN.on_receipt()
+def _on_turn(context: Context, turn: Turn) -> None:
+    """A turn must see all consequences of the earlier ones, also a computation in a parent or a child of its run."""
+    txn, level, root = context.txn, _level(0), keys.root_text(turn.node_run_id.wf_run_id)
+    if turn.requested_at and txn.first(level, keys.after(level)) is not None:
+        for place in (level + _FIRST, level + _WAITING + keys.text(context.tenant)):
+            for key, raw in txn.scan(place + turn.requested_at, keys.after(place)):
+                row = Computation.FromString(raw)
+                if row.tenant == context.tenant and keys.root_text(row.thread.wf_run_id) == root:
+                    row.turns.append(turn)
+                    _store(context, key.removesuffix(row.id), row)
+                    return
+    turns.grant(context, turn)
+
+
+def _finish(context: Context, key: bytes, row: Computation) -> None:
+    _leave(context, key, row)
+    for turn in row.turns:
+        context.send(turns.TURN, turn)
 
 
 def _attempt(context: Context, row: Computation, current: QueuedTurn, turn: Callable[[Run, int], list[int]]) -> None:

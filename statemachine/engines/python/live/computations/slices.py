@@ -103,10 +103,12 @@ def _first_attempt(context: Context, programs: Evaluator, work: Work) -> Advance
 def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work, given: object) -> Advance:
     """Raises `Unfinished` or `LimitReached`."""
     current: QueuedTurn = run.slice
+    # Each attempt parses the step's result again, which must not be most of its work.
+    allowance = current.allowance + run.context.bytes_in_memory() // limits.REPARSED_BYTES_PER_FUEL
     session: PausedSession[Advance] | None = current.paused
     if session is None or not session.is_valid(run, programs.host, given):
         session = PausedSession(run, programs, work, given)
-    result = session.resume(run, programs, current.allowance)
+    result = session.resume(run, programs, allowance)
     if result is None:
         if (reason := _reason_to_stop(run, thread, session)) is None:
             raise queue.Unfinished(session)
@@ -126,7 +128,7 @@ def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work
 
 def _reason_to_stop(run: Run, thread: ThreadRun, session: PausedSession[Advance]) -> Failure | None:
     current: QueuedTurn = run.slice
-    if current.allowance < limits.FUEL_KEPT_MAX:
+    if session.allowance < limits.FUEL_KEPT_MAX:
         return None
     if not abort.is_pending(thread) or abort.is_cleanup(current_node(run, thread)):
         return current.limit

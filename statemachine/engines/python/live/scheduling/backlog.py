@@ -76,7 +76,7 @@ def _enqueue(run: Run, number: int, rank: bytes) -> None:
     wakeups.add(run, wakeups.DEFERRED, number)
     context, thread = run.context, NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=number)
     queue = run.prefix + wakeups.AFTER_COMPUTATION if run.wf_run.computation else _queue(context)
-    place = queue + rank + keys.long(context.index) + keys.number(context.next_number())
+    place = queue + rank + context.next_place()
     context.txn.put(place, thread.SerializeToString(deterministic=True))
     if not run.wf_run.computation:
         rest(context)

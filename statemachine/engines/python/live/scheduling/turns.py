@@ -13,7 +13,7 @@ from typing import Final
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Turn
-from konik.statemachine import messages
+from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.runs import wf_runs
@@ -21,7 +21,7 @@ from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 
-_TURN: Final = messages.MessageKind("TakeTurn", Turn, order=attrgetter("order"))
+TURN: Final = messages.MessageKind("TakeTurn", Turn, order=attrgetter("order"))
 
 
 def at_time(run: Run, ms: int) -> bytes:
@@ -38,13 +38,19 @@ def record(at: At, turn: bytes) -> None:
 
 def request(at: At) -> None:
     """Wakes the thread when its recorded turn has come. Asking again is harmless."""
-    at.run.context.send(_TURN, Turn(node_run_id=at.node_run.id, order=at.node_run.turn))
+    _send(at.run.context, Turn(node_run_id=at.node_run.id, order=at.node_run.turn))
 
 
 def request_for_interrupt(run: Run) -> None:
     """Like `request`, for the first of the run's pending interrupts."""
     turn = Turn(node_run_id=NodeRunId(wf_run_id=run.wf_run.id), order=run.wf_run.pending_interrupts[0].turn)
-    run.context.send(_TURN, turn)
+    _send(run.context, turn)
+
+
+def _send(context: Context, turn: Turn) -> None:
+    if version.COMPUTATION_QUEUE.is_active(context.txn):
+        turn.requested_at = context.next_place()
+    context.send(TURN, turn)
 
 
 def take(at: At) -> None:
@@ -52,8 +58,7 @@ def take(at: At) -> None:
     record(at, b"")
 
 
-@_TURN.on_receipt()
-def _on_turn(context: Context, turn: Turn) -> None:
+def grant(context: Context, turn: Turn) -> None:
     """The turn is stored, because the thread may have to wait for fuel."""
     run, at = wf_runs.find(context, turn.node_run_id.wf_run_id), at_node(context, turn.node_run_id)
     # A queued interrupt has no NodeRun yet, so only the order identifies its turn.
