@@ -10,7 +10,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.enclosure import adopted
-from konik.sdk.values.codec.messages import document_of, message_of, parts_of, rendered
+from konik.sdk.values.codec.messages import compacted, document_of, message_of, parts_of, rendered
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Document
 from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged
 from konik.sdk.values.narrowing import class_of, is_plain_dict
@@ -28,8 +28,8 @@ def to_value(value: object, declared: Any = ...) -> VariableValue:
         return adopted(value, transfers.task_inputs())
     if declared is ...:
         with setting(KEEPS_CLASSES, False):
-            return _encode(value, object, Dialect.VARIABLE)
-    return _encode(value, declared, Dialect.VARIABLE)
+            return compacted(_encode(value, object, Dialect.VARIABLE))
+    return compacted(_encode(value, declared, Dialect.VARIABLE))
 
 
 def with_classes(value: object) -> VariableValue:

@@ -223,3 +223,10 @@ def test_events_and_earlier_languages_keep_their_limit():
         _ = cluster.start(earlier, "x", 1_100_000).result
     with pytest.raises(RequestError, match="the limit is 1,047,000"):
         cluster.send(noted, "key", "x" * 1_100_000)
+
+
+@pytest.mark.slow
+def test_the_sdks_spaces_and_escapes_do_not_count():
+    lines = ["ж" * 500] * 8_000
+
+    assert Cluster(reverses).start(reverses, lines).result == lines

@@ -19,6 +19,7 @@ from konik.sdk.values.narrowing import class_of, is_dict, is_list
 
 _SCALAR_CASES = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes", WfRunId: "wf_run_id"}
 _LONG_TEXT_CHARACTERS = 2_000
+_LOOSE_CHARACTERS_MAX = 4_000_000
 
 _compact = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 
@@ -67,6 +68,14 @@ def _json(document: Document) -> VariableValue:
         text = json.dumps(plain)
     message = VariableValue(json_arr=text) if is_list(document) else VariableValue(json_obj=text)
     return _with_tags(message, tags) if tags else message
+
+
+def compacted(message: VariableValue) -> VariableValue:
+    """Removes the spaces and escapes of long JSON in place. They could take a valid value beyond a request's limit."""
+    if len(text := message.json_obj or message.json_arr) > _LOOSE_CHARACTERS_MAX:
+        with suppress(UnicodeEncodeError):  # The cluster refuses half of a surrogate pair.
+            setattr(message, "json_obj" if message.HasField("json_obj") else "json_arr", _compact(json.loads(text)))
+    return message
 
 
 def _with_tags(message: VariableValue, tags: Tags) -> VariableValue:
