@@ -708,6 +708,7 @@ export interface DeliverWebhookRequest {
   body?: string;
   githubEvent?: string;
   isSigned?: boolean;
+  excerpt?: WebhookExcerpt;
 }
 
 export interface Edge {
@@ -1321,6 +1322,7 @@ export interface LHTaskError {
   origins?: ClassOrigins;
   attributes?: string;
   causes?: ReportedCause[];
+  isTooLarge?: boolean;
 }
 
 export interface LHTaskException {
@@ -1586,6 +1588,7 @@ export interface ListWebhooksRequest {
   bookmark?: string;
   limit?: number;
   name?: string;
+  withSelections?: boolean;
 }
 
 export interface ListWfMetricsRequest {
@@ -1831,6 +1834,7 @@ export interface NodeRun {
   recomputedFrom?: string[];
   hold?: FailureHold;
   switch?: Switch;
+  wasStopped?: boolean;
 }
 
 export interface NodeRunId {
@@ -2254,6 +2258,7 @@ export interface PutTaskDefRequest {
   signature?: string;
   followsRevision?: number;
   isForced?: boolean;
+  beginsStoredResult?: boolean;
 }
 
 export interface PutTenantRequest {
@@ -3459,6 +3464,7 @@ export interface TaskDefRevision {
   returnType?: ReturnType;
   signature?: string;
   isForced?: boolean;
+  beginsStoredResult?: boolean;
 }
 
 export interface TaskMetrics {
@@ -4080,6 +4086,7 @@ export interface VariableValue {
   tags?: string;
   unset?: string;
   claim?: string;
+  omittedBytes?: number;
 }
 
 export interface Verdict {
@@ -4172,6 +4179,7 @@ export interface WebhookDef {
   known?: string[];
   url?: string;
   refusals?: WebhookRefusal[];
+  selections?: WebhookSelection[];
 }
 
 export interface WebhookDelivery {
@@ -4188,11 +4196,18 @@ export interface WebhookDelivery {
   isMasked?: boolean;
   body?: string;
   isRepeated?: boolean;
+  excerpt?: WebhookExcerpt;
 }
 
 export interface WebhookDeliveryList {
   results?: WebhookDelivery[];
   bookmark?: string;
+}
+
+export interface WebhookExcerpt {
+  bodyBytes?: string;
+  selection?: string;
+  lacksContent?: boolean;
 }
 
 export interface WebhookList {
@@ -4219,6 +4234,19 @@ export interface WebhookRoute {
 export interface WebhookRoute_Condition {
   path?: string;
   json?: string;
+}
+
+export interface WebhookSelection {
+  route?: WebhookRoute;
+  shapes?: WebhookSelection_Shape[];
+  digest?: string;
+}
+
+export interface WebhookSelection_Shape {
+  isWhole?: boolean;
+  items?: number[];
+  members?: Record<string, number>;
+  otherMembers?: number;
 }
 
 export interface WfMetrics {
@@ -4297,6 +4325,7 @@ export interface WfRun {
   erasure?: Erasure;
   startedBy?: string;
   requesterCredential?: CredentialKind;
+  computation?: string;
 }
 
 export interface WfRunId {

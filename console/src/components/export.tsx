@@ -56,7 +56,7 @@ function Buttons({ list }: { list: ExportRequest }) {
   );
 }
 
-function download(content: Blob, name: string) {
+export function download(content: Blob, name: string) {
   const href = URL.createObjectURL(content);
   Object.assign(document.createElement("a"), { href, download: name }).click();
   URL.revokeObjectURL(href);

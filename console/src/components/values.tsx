@@ -2,8 +2,12 @@
 
 import type { VariableValue } from "../contract";
 import { documentOf, isObject, type Json, jsonText } from "../fields/documents";
+import { download } from "./export";
 
 const LINE_LENGTH = 48;
+/** A browser needs seconds to parse and lay out a value of several megabytes. */
+const WHOLE_LENGTH_MAX = 500_000;
+const EXCERPT_LENGTH = 2_000;
 
 /** A value as JSON, whose numbers keep their digits. `Number` converts one. */
 export function plain(value?: VariableValue): Json {
@@ -47,8 +51,28 @@ function formatted(value: Json, indent = ""): string {
   return `${open}\n${items.map((item) => inner + item).join(",\n")}\n${indent}${close}`;
 }
 
+function Excerpt({ whole, name }: { whole: string; name: string }) {
+  return (
+    <>
+      <pre tabIndex={0}>{whole.slice(0, EXCERPT_LENGTH)}…</pre>
+      <button type="button" onClick={() => download(new Blob([whole]), name)}>
+        Download all {whole.length.toLocaleString("en")} characters
+      </button>
+    </>
+  );
+}
+
 export function Value({ of, masked }: { of?: VariableValue; masked?: boolean }) {
   if (masked) return <span class="masked">masked</span>;
+  if (of?.omittedBytes)
+    return (
+      <span class="faint">
+        too large to show here; <code>konik result</code> prints it
+      </span>
+    );
+  const json = of?.jsonObj ?? of?.jsonArr;
+  const whole = json ?? of?.str ?? of?.bytes ?? "";
+  if (whole.length > WHOLE_LENGTH_MAX) return <Excerpt whole={whole} name={json ? "value.json" : "value.txt"} />;
   const value = plain(of);
   if (value === null) return <span class="faint">none</span>;
   if (envelopeOf(value)) return <span class="masked">{envelopeOf(value)}</span>;

@@ -250,8 +250,14 @@ class _Reader:
     async def variables(self) -> list[Variable]:
         """The workflow's own variables that have a value. Those of branches follow them in the list."""
         request = ListVariablesRequest(wf_run_id=self._run.id, limit=VARIABLES_MAX)
-        listed = await self.get("ListVariables", request, VariableList) or VariableList()
-        own = (each for each in listed.results if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
+        listed = list[Variable]()
+        while (page := await self.get("ListVariables", request, VariableList)) is not None:
+            listed += page.results
+            if not page.HasField("bookmark") or len(listed) >= VARIABLES_MAX:  # A large value ends its page early.
+                break
+            request = ListVariablesRequest(wf_run_id=self._run.id, limit=VARIABLES_MAX - len(listed))
+            request.bookmark = page.bookmark
+        own = (each for each in listed if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
         return [each for each in own if each.id.name != TASK_OPTIONS]
 
     async def _read_queue(self, step: Step, task: TaskRun) -> None:
