@@ -52,7 +52,7 @@ def large(rows: list[Row]) -> list[Row]:
 async def sample(addresses: Sequence[str], seconds: float) -> Figures:
     """`one_ms` is the time in which the cluster replicates and applies one large start."""
     async with Client(addresses) as client, Worker(client, small.tasks):
-        await client.register(small)
+        await small.register(client)
         term = (await whole(client, WHOLE_MAX_S)).term
         alone = await _p99_ms(client, seconds)
         flow = await asyncio.create_subprocess_exec(
@@ -91,7 +91,7 @@ async def _flow(addresses: Sequence[str]) -> None:
     noise = random.Random(0)
     rows = [Row(number, number / 4, noise.randbytes(31).hex()) for number in range(ROWS)]
     async with Client(addresses) as client, Worker(client, large.tasks):
-        await client.register(large)
+        await large.register(client)
         request = large.request(rows)
 
         async def run() -> float:
