@@ -12,6 +12,7 @@ A query instead keeps seeing the run's home as it was in its first slice.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from itertools import islice
 from typing import Any, Final, override
 
@@ -81,12 +82,16 @@ class _Detached[T]:
         self.allowance = self.spent = 0
         self.used_ms = 0
         self._first_number = 0
-        self._work = Pausable(lambda: work(self.context))
+        self._work = Pausable(partial(work, self.context))
 
     def resume(self, reader: Reader, allowance: int) -> T | None:
         self.allowance, self.used_ms = allowance, reader.now_ms
         self._first_number = self.context.counter
-        return self._work.resume()
+        try:
+            return self._work.resume()
+        except BaseException:
+            self.close()
+            raise
 
     def _on_progress(self, fuel: int) -> None:
         self.spent += fuel

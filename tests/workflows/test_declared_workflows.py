@@ -28,6 +28,7 @@ from konik.sdk.client.deployment import plans
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration import declarations
 from konik.sdk.registration import workflows as registration
+from konik.statemachine import version
 from konik.testing import Cluster
 from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.samples import sample
@@ -265,7 +266,7 @@ def test_the_placeholder_of_an_earlier_release_does_nothing_until_the_parent_is_
     cluster = cluster_of_version(7)
     with sdk_of_any_version("-earlier"):
         cluster.deploy(audited)
-    activate(cluster, 8)
+    activate(cluster, version.KNOWN)
     assert cluster.start(audited, "a").result == "done"
     cluster.deploy(audited)
     assert cluster.start(audited, "a").is_held

@@ -27,6 +27,7 @@ from konik.sdk import (
 )
 from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.language.days_off import YEARS
+from konik.statemachine import limits
 from konik.statemachine.limits.budget import FuelBudget
 from konik.testing import Cluster
 from tests.engine.fan_out_costs import _stored_bytes
@@ -364,6 +365,7 @@ def test_the_fuel_is_bounded_and_a_run_stores_no_holidays(monkeypatch):
     charges = []
     cluster = Cluster(counted, uncounted, now=THURSDAY)
     monkeypatch.setattr(FuelBudget, "charge", lambda budget, tenant, fuel: charges.append(fuel))
+    monkeypatch.setattr(limits, "FUEL_PER_UNSHARED_SLICE", 1_000_000)  # A queued computation charges no tenant.
     cost(counted, 1), cost(uncounted, 1)
     for days, fuel_max in ((3, 8_000), (1000, 500_000)):
         (fuel, size), (plain_fuel, plain_size) = cost(counted, days), cost(uncounted, days)

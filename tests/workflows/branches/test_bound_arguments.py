@@ -8,6 +8,7 @@ from konik.sdk import workflow
 from konik.sdk.compiler import compiled
 from konik.sdk.compiler.constructs.steps import bound_calls
 from konik.testing import Cluster
+from tests.capacities import limit_fuel
 from tests.samples import sample
 from tests.workflows.branches.library import flow_of, same_as_python
 from tests.workflows.generated.branches import module
@@ -60,7 +61,8 @@ EXPENSIVE = [
 
 
 @pytest.mark.parametrize("calls", sample(EXPENSIVE, every=5))
-def test_the_arguments_of_each_item_have_their_own_fuel(calls):
+def test_the_arguments_of_each_item_have_their_own_fuel(monkeypatch, calls):
+    limit_fuel(monkeypatch, 1_000_000)
     assert isinstance(same_as_python(f"{COUNTED}return await asyncio.gather(*({calls}))"), list)
 
 
@@ -72,10 +74,13 @@ def test_the_arguments_of_each_item_have_their_own_fuel(calls):
         (f"fetch(str([{HEAVY} for _ in range(n)])) for n in range(9)", "fuel limit"),
     ],
 )
-def test_no_call_starts_if_an_argument_fails_after_new_fuel(calls, error):
+def test_no_call_starts_if_an_argument_fails_after_new_fuel(monkeypatch, calls, error):
+    limit_fuel(monkeypatch, 1_000_000)
     cluster = Cluster(flow := flow_of(f"await asyncio.gather(*({calls}))"), retries=False)
     run = cluster.start(flow)
     cluster.skip(timedelta(minutes=1))
+    if run.is_held:
+        run.fail()
     assert error in outcome_of(run) and not cluster.calls
 
 

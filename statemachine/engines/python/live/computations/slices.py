@@ -11,6 +11,7 @@ include the `undo` for the step before it, which an abort needs, and leave out t
 """
 
 from collections.abc import Callable
+from functools import partial
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -25,6 +26,7 @@ from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.scheduling import backlog
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.limits import budget
+from konik.statemachine.programs.meter import Meter
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import current_node
 from konik.statemachine.runs.wf_runs import Run
@@ -85,19 +87,19 @@ def _first_attempt(context: Context, programs: Evaluator, work: Work) -> Advance
     context.sessions += 1
     if context.sessions == context.long_session:  # The straight path has just computed this slice in vain.
         context.stop_earlier()
-
-    def on_slice_end() -> None:
-        floor = meter.limit - limits.FUEL_PER_UNSHARED_SLICE
-        if meter.left < floor or budget.is_shared(context.txn, context.tenant, context.now_ms):
-            context.long_session = context.sessions
-            context.stop_earlier()
-        meter.withhold(floor, on_slice_end)
-
-    meter.withhold(meter.limit - limits.FUEL_PER_SLICE, on_slice_end)
+    meter.withhold(meter.limit - limits.FUEL_PER_SLICE, partial(_on_first_slice_end, context, meter))
     try:
         return work(programs)
     finally:
         meter.withhold(0)
+
+
+def _on_first_slice_end(context: Context, meter: Meter) -> None:
+    floor = meter.limit - limits.FUEL_PER_UNSHARED_SLICE
+    if meter.left < floor or budget.is_shared(context.txn, context.tenant, context.now_ms):
+        context.long_session = context.sessions
+        context.stop_earlier()
+    meter.withhold(floor, partial(_on_first_slice_end, context, meter))
 
 
 def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work, given: object) -> Advance:
