@@ -135,7 +135,7 @@ class Plans:
         """The keys and links of the TaskRuns that the straight path has written lately, by tenant and id."""
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
-        self.paused: dict[bytes, Any] = {}
+        self.paused: dict[Hashable, Any] = {}
         """The `PausedWork` that is between two slices, oldest first. No result depends on it."""
         self.generation = 0
         """Changes whenever a definition may have changed."""
@@ -161,7 +161,7 @@ class Plans:
         self.links.clear()
         self.open_calls.clear()
 
-    def keep(self, key: bytes, work: PausedWork) -> None:
+    def keep(self, key: Hashable, work: PausedWork) -> None:
         if (earlier := self.paused.pop(key, None)) is not None:
             earlier.close()
         self.paused[key] = work

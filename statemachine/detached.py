@@ -12,10 +12,12 @@ A query instead keeps seeing the run's home as it was in its first slice.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from itertools import islice
 from typing import Any, Final, override
 
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import DetachedWork
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
@@ -176,30 +178,55 @@ def command[T](context: Context, purpose: bytes, position: bytes | None, work: C
     return None
 
 
-class _DetachedQuery[T](_Detached[T]):
-    def __init__(self, reader: Reader, home: bytes, work: Callable[[Context], T], given: object) -> None:
+class _Snapshot:
+    """The state with one run's home as it was at the start. Everything else is current."""
+
+    def __init__(self, reader: Reader, id: WfRunId) -> None:
         self.source = _ReadState(reader.txn)
-        self._home = home
-        self._earlier = Transaction(self.source)
-        """Has the first values of the keys that have changed since the first slice."""
-        super().__init__(reader, self._earlier, work, given)
+        self._home = keys.WF_RUN + keys.text(reader.tenant) + keys.text_prefix(keys.root_text(id))
+        self.view = Transaction(self.source)
+        """Has the first values of the keys that have changed since then."""
+
+    def on_write(self, context: Context, written: Iterable[bytes]) -> None:
+        changed = [key for key in written if key.startswith(self._home) and key not in self.view.written]
+        self.view.write(dict(zip(changed, map(context.txn.sibling().get, changed), strict=True)))
+
+    def close(self) -> None:
+        pass
+
+
+@contextmanager
+def snapshot(reader: Reader, id: WfRunId) -> Iterator[None]:
+    """Lets a query that may pause keep reading the run as it is now."""
+    kept = _Snapshot(reader, id)
+    reader.txn = kept.view
+    reader.plans.keep(kept, kept)
+    try:
+        yield
+    finally:
+        reader.plans.drop(kept)
+
+
+class _DetachedQuery[T](_Detached[T]):
+    def __init__(self, reader: Reader, id: WfRunId, work: Callable[[Context], T], given: object) -> None:
+        self.snapshot = _Snapshot(reader, id)
+        super().__init__(reader, self.snapshot.view, work, given)
 
     @override
     def on_write(self, context: Context, written: Iterable[bytes]) -> None:
-        changed = [key for key in written if key.startswith(self._home) and key not in self._earlier.written]
-        self._earlier.write(dict(zip(changed, map(context.txn.sibling().get, changed), strict=True)))
+        self.snapshot.on_write(context, written)
         super().on_write(context, written)
 
 
-def query[T](reader: Reader, home: bytes, purpose: bytes, given: object, work: Callable[[Context], T]) -> T | None:
-    """Like `command`. `home` is the prefix of the run's home. The work starts over if `given` is not the same."""
+def query[T](reader: Reader, id: WfRunId, purpose: bytes, given: object, work: Callable[[Context], T]) -> T | None:
+    """Like `command`, for work on the run `id`. It starts over if `given` is not the same."""
     plans, key = reader.plans, keys.WF_RUN + purpose
     paused: _DetachedQuery[Any] | None = plans.paused.pop(key, None)
     if paused is not None and not paused.can_resume(given):
         paused.close()
         paused = None
-    current = paused or _DetachedQuery(reader, home, work, given)
-    current.source.view = reader.txn
+    current = paused or _DetachedQuery(reader, id, work, given)
+    current.snapshot.source.view = reader.txn
     result: T | None = current.resume(reader, current.spent + limits.FUEL_PER_DETACHED_SLICE)
     if result is not None:
         current.close()

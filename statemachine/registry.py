@@ -60,7 +60,9 @@ class Traits(NamedTuple):
     admits_webhook: bool = False
     """A webhook may call it without the permission. The handler checks that the request is about that webhook."""
     may_pause: bool = False
-    """A node may suspend the query at its yield points. After the first one, it reads only definitions."""
+    """A node may suspend the query at its yield points. After the first one, it reads only definitions, or
+    a `detached.snapshot`.
+    """
     answers_with: Table[Any] | None = None
     """The command's answer is a whole object of this table, which can grow. See `execution/short_results.py`."""
 

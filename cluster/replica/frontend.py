@@ -176,9 +176,8 @@ class Frontend:
         analyses = Analyses(self._analysed)
         while (late := await self._ready(deadline_s, is_current=is_current)) is None:
             try:
-                if traits_of(call.method).may_pause:
-                    return await self._in_slices(partial(query, analyse=analyses), deadline_s)
-                return query(last_first=call.last_first, share=call.share, analyse=analyses)
+                ask = partial(query, last_first=call.last_first, share=call.share, analyse=analyses)
+                return await self._in_slices(ask, deadline_s) if traits_of(call.method).may_pause else ask()
             except AnalysisNeeded as needed:
                 await analyses.run(needed)
         return late

@@ -69,6 +69,8 @@ def _with_string_keys(value: Any) -> Any:
 
 def shown(value: VariableValue) -> str:
     """Formats a value as one short line, for a table."""
+    if value.HasField("omitted_bytes"):
+        return "(too large to show here; `konik show --output json` prints up to 8 MB)"
     return shortened(_ENVELOPE.sub(r"<\1>", in_full(value)).replace("\n", " "))
 
 

@@ -23,10 +23,15 @@ async def main_variables(client: ApiClient, run: WfRunId) -> list[Variable]:
     found = list[Variable]()
     async for page in pages(client, "ListVariables", ListVariablesRequest(wf_run_id=run), VariableList):
         own = [each for each in page.results if each.id.thread_run_number == 0]
-        found += own
+        found += [await whole(client, each) for each in own]
         if len(own) < len(page.results):
             break
     return found
+
+
+async def whole(client: ApiClient, listed: Variable) -> Variable:
+    """Reads a Variable that was too large for its list."""
+    return await client.call("GetVariable", listed.id, Variable) if listed.value.HasField("omitted_bytes") else listed
 
 
 def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[str, Any]:
@@ -41,6 +46,8 @@ def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[s
 
 def value_of(value: VariableValue, is_masked: bool, wanted: Any) -> Any:
     """Returns one value of `values_of`."""
+    if value.HasField("omitted_bytes"):
+        return ...
     try:
         return from_value(value, object if is_masked else wanted)
     except ValueAccessError, ValueConversionError:

@@ -198,9 +198,9 @@ class Run[R]:
     async def variables(self, *, at: Step | None = None) -> dict[str, Any]:
         """Returns the current inputs and variables of the workflow's body by name, as their Python types.
 
-        A variable that has no value yet is None, and a masked one is `"*****"`. With `at`, they are the values with
-        which that step began. A step is a task, an event, a form's class or a child workflow, its name, or its
-        position. A name stands for its latest step.
+        A variable that has no value yet is None, a masked one is `"*****"`, and one of more than 8 MB is `...`. With
+        `at`, they are the values with which that step began. A step is a task, an event, a form's class or a child
+        workflow, its name, or its position. A name stands for its latest step.
         """
         require_values(await self._read())
         if at is None:

@@ -22,7 +22,6 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import wf_spec_key
 
 retry_failed_code = moves.retry
@@ -80,5 +79,4 @@ def _in_query[R: (RepairResult, StepVariables)](
         run = wf_runs.require(context, id)
         standalone.require_code(run.plan)
         purpose = workspace.purpose_of(run, request)
-    home = keys.WF_RUN + keys.text(reader.tenant) + keys.text_prefix(keys.root_text(id))
-    return detached.query(reader, home, purpose, (subject, reader.identity), retrace)
+    return detached.query(reader, id, purpose, (subject, reader.identity), retrace)

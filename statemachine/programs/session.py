@@ -262,10 +262,11 @@ class Session:
         runtime.commit()
         return changes
 
-    def render(self, name: str, thread: int, known: Value = UNREAD, fuel: int = FUEL_MAX) -> VariableValue | None:
+    def render(self, name: str, thread: int, known: Value = UNREAD, fuel: int = 0) -> VariableValue | None:
         """Encodes the committed value of a name for readers, with fuel of its own. Returns None if there is none.
 
-        `known` is a `Rebinding.value`, which saves opening the heap.
+        `known` is a `Rebinding.value`, which saves opening the heap. With `fuel`, a value beyond that or another limit
+        is marked as omitted.
         """
         declared = self._runtime.definitions.variables.get(name)
         # Only the value's own scalar type is sure to write it as it is.
@@ -277,7 +278,7 @@ class Session:
         definitions, host = self._runtime.definitions, self._runtime.host
         for declared in (definitions.variables.get(name, definitions.any_type), definitions.any_type):
             runtime = Runtime(definitions, host)
-            runtime.refill(fuel)
+            runtime.refill(fuel or FUEL_MAX)
             runtime.switch_to(thread)
             try:
                 value: Value = runtime.open_heap().read_name(host.owner(thread, name), name)
@@ -287,7 +288,7 @@ class Session:
             except Raised:
                 continue  # The declared type is only a hint.
             except LimitExceeded:
-                break
+                return VariableValue(omitted_bytes=0) if fuel else None
             finally:
                 runtime.close()
         return None

@@ -10,14 +10,16 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
+from konik.statemachine import detached
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.meter import FUEL_MAX, LARGE
 from konik.statemachine.queries.shared.lookups import get, require_natural, require_version
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import UNCOUNTED, everything, fill
-from konik.statemachine.registry import query
+from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import current_value, engine_of
@@ -33,11 +35,12 @@ _SCALARS = frozenset((INT, BOOL, DOUBLE, STR))
 _DOCUMENTS = frozenset((JSON_OBJ, JSON_ARR))
 
 
-@query("GetVariable", VariableId, (ACL_WORKFLOW, READ), "wf_run_id")
+@query("GetVariable", VariableId, (ACL_WORKFLOW, READ), "wf_run_id", traits=Traits(may_pause=True))
 def get_variable(reader: Reader, request: VariableId) -> Variable:
     require_natural(request.thread_run_number)
-    variable = current_value(reader, get(reader, VARIABLES, variable_key(reader.tenant, request)))
-    hide(reader, [variable])
+    with detached.snapshot(reader, request.wf_run_id):
+        variable = current_value(reader, get(reader, VARIABLES, variable_key(reader.tenant, request)), LARGE.fuel)
+        hide(reader, [variable])
     return variable
 
 
@@ -63,7 +66,7 @@ def list_variables(reader: Reader, request: ListVariablesRequest) -> VariableLis
     prefix = keys.wf_run(reader.tenant, request.wf_run_id) + keys.PART_VARIABLE
 
     def with_current_value(raw: bytes) -> bytes:
-        return current_value(reader, VARIABLES.parse(raw)).SerializeToString()
+        return current_value(reader, VARIABLES.parse(raw), FUEL_MAX).SerializeToString()
 
     pick = None if request.as_assigned else with_current_value
     page = fill(reader, request, VariableList(), everything(prefix), pick=pick, limit_default=UNCOUNTED)

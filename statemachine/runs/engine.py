@@ -154,8 +154,8 @@ class Engine(ABC):
         return {}
 
     @abstractmethod
-    def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
-        """Returns the Variable with its current value. The stored one is not changed."""
+    def read(self, reader: Reader, plan: Plan, stored: Variable, fuel: int) -> Variable:
+        """Implements `current_value`. The stored Variable is not changed."""
 
     @abstractmethod
     def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
@@ -222,7 +222,7 @@ def engine_of(plan: Plan) -> Engine:
     return _ENGINES[plan.semantics]
 
 
-def current_value(reader: Reader, stored: Variable) -> Variable:
-    """Returns a Variable of any run with its current value."""
+def current_value(reader: Reader, stored: Variable, fuel: int = 0) -> Variable:
+    """Returns a Variable of any run with its current value. With `fuel`, one that needs more is marked as omitted."""
     plan = reader.plan(wf_spec_key(reader.tenant, stored.wf_spec_id))
-    return stored if plan is None else engine_of(plan).read(reader, plan, stored)
+    return stored if plan is None else engine_of(plan).read(reader, plan, stored, fuel)

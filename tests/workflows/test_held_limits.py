@@ -1,16 +1,21 @@
 """A run that reaches a limit is held, and continues on corrected code. An abort stops a long computation."""
 
 from datetime import timedelta
+from functools import partial
 
 import pytest
 
+from konik.api.pb.ids_pb2 import VariableId
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
-from konik.sdk import KonikError, parallel, sleep, task, undo, workflow
+from konik.api.pb.variable_pb2 import Variable
+from konik.sdk import KonikError, from_value, parallel, sleep, task, undo, workflow
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.computations import queue
 from konik.statemachine.programs import meter
+from konik.statemachine.queries import variables
 from konik.statemachine.storage import keys
+from konik.statemachine.yielding import Fiber
 from konik.testing import Cluster
 from tests.capacities import limit_fuel
 from tests.workflows.replicas import paused, replicate
@@ -21,7 +26,7 @@ DAY = timedelta(days=1)
 @pytest.fixture(autouse=True)
 def little_fuel(monkeypatch):
     limit_fuel(monkeypatch)
-    monkeypatch.setattr(meter, "_PORTION", 5_000)
+    monkeypatch.setattr(meter, "_PORTION", 2_000)
     monkeypatch.setattr(limits, "FUEL_PER_DETACHED_SLICE", 10_000)
 
 
@@ -166,3 +171,24 @@ def test_an_abort_stops_a_computation_and_its_clean_up_runs(monkeypatch, flow, e
     cluster.skip(DAY)
     assert run.read().failure.classes[0] == "Aborted" and names(cluster) == ["charge", *expected]
     assert not cluster.incidents() and not paused(cluster.engine.machine)
+
+
+@workflow
+def collecting(size: int) -> None:
+    numbers = [*range(size)]
+    texts = ["x" * 9_000] * size
+    sleep(DAY)
+    report(len(numbers) + len(texts))
+
+
+def test_a_variable_that_is_too_large_for_its_list_is_read_alone_from_a_snapshot(monkeypatch):
+    monkeypatch.setattr(variables, "FUEL_MAX", 1_000)
+    cluster = Cluster(collecting)
+    run = cluster.start(collecting, 2_000)
+    assert run.variables == {"size": 2_000, "numbers": [*range(2_000)], "texts": ...}
+    fiber = Fiber()
+    read = partial(cluster.engine.get, "GetVariable", VariableId(wf_run_id=run.id, name="numbers"), Variable)
+    assert fiber.run(read, lambda: True) is None
+    run.set(numbers=[1])
+    assert from_value(fiber.run(read, lambda: False).value) == [*range(2_000)]
+    assert run.variables["numbers"] == [1] and not paused(cluster.engine.machine)

@@ -64,10 +64,10 @@ function Excerpt({ whole, name }: { whole: string; name: string }) {
 
 export function Value({ of, masked }: { of?: VariableValue; masked?: boolean }) {
   if (masked) return <span class="masked">masked</span>;
-  if (of?.omittedBytes)
+  if (of?.omittedBytes !== undefined)
     return (
       <span class="faint">
-        too large to show here; <code>konik result</code> prints it
+        too large to show here; <code>konik show --output json</code> prints it
       </span>
     );
   const json = of?.jsonObj ?? of?.jsonArr;

@@ -29,6 +29,7 @@ from konik.sdk.errors import WorkflowError
 from konik.sdk.registration.specs import version_text
 from konik.sdk.resources import repairs
 from konik.sdk.resources.failures import cause_of
+from konik.sdk.resources.inspection import whole
 
 REFRESH_S = 0.5
 """The interval at which a watched run is read."""
@@ -57,7 +58,14 @@ def show(
         step, found = ask_cluster(server, certificates, lambda client: _read_at(client, run, at, terminal))
         print_one(output, {"step": as_dict(step), **as_dict(found)}, lambda: _variables_at(step, found))
         return
-    page = ask_cluster(server, certificates, lambda client: _read(client, run, terminal, watch=watch))
+
+    async def read(client: Client) -> Page:
+        page = await _read(client, run, terminal, watch=watch)
+        if output is not Format.TABLE:
+            page.variables[:] = [await whole(client, variable) for variable in page.variables]
+        return page
+
+    page = ask_cluster(server, certificates, read)
     if output is not Format.TABLE:
         print_one(output, _as_data(page), Table)
         return

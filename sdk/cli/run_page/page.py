@@ -257,7 +257,7 @@ class _Reader:
                 break
             request = ListVariablesRequest(wf_run_id=self._run.id, limit=VARIABLES_MAX - len(listed))
             request.bookmark = page.bookmark
-        own = (each for each in listed if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
+        own = (each for each in listed if each.id.thread_run_number == 0 and each.value.ListFields())
         return [each for each in own if each.id.name != TASK_OPTIONS]
 
     async def _read_queue(self, step: Step, task: TaskRun) -> None:

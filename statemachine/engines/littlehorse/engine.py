@@ -108,7 +108,7 @@ class LittleHorseEngine(Engine):
         raise AssertionError("a WfSpec without a module has a program, which its registration should have refused")
 
     @override
-    def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
+    def read(self, reader: Reader, plan: Plan, stored: Variable, fuel: int) -> Variable:
         return stored
 
     @override

@@ -148,8 +148,8 @@ class PythonEngine(Engine):
             return programs.evaluate(assignment)
 
     @override
-    def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
-        return mirror.current(reader, plan, stored)
+    def read(self, reader: Reader, plan: Plan, stored: Variable, fuel: int) -> Variable:
+        return mirror.current(reader, plan, stored, fuel)
 
     @override
     def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:

@@ -3,7 +3,7 @@
 After each slice the thread goes to the front of that backlog, with an allowance that is one slice greater.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
@@ -120,6 +120,6 @@ def _allowance(stored: bytes | None) -> int:
     return limits.FUEL_PER_SLICE if stored is None else int.from_bytes(stored)
 
 
-def _discard(context: Context, key: bytes) -> None:
+def _discard(context: Context, key: Hashable) -> None:
     if (session := context.plans.paused.pop(key, None)) is not None:
         session.close()

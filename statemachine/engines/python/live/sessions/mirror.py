@@ -89,11 +89,11 @@ def _store(run: Run, thread: int, name: str, value: VariableValue) -> Variable:
     return variable
 
 
-def current(reader: Reader, plan: Plan, stored: Variable) -> Variable:
-    """Returns the Variable with its current value. The stored one is not changed."""
+def current(reader: Reader, plan: Plan, stored: Variable, fuel: int) -> Variable:
+    """Implements `Engine.read`. An input that is too large to render has the value with which the run started."""
     host = ReadOnlyHost(reader, keys.wf_run(reader.tenant, stored.id.wf_run_id))
-    value = Session(plan.programs.module, host).render(stored.id.name, stored.id.thread_run_number)
-    if value is None:
+    value = Session(plan.programs.module, host).render(stored.id.name, stored.id.thread_run_number, fuel=fuel)
+    if value is None or (value.HasField("omitted_bytes") and stored.value.WhichOneof("value")):
         return stored
     reader.loaded_bytes += value.ByteSize()
     variable = deepcopy(stored)
