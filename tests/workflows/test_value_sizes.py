@@ -13,6 +13,7 @@ from konik.sdk import (
     RunFailed,
     TaskFailed,
     ValueConversionError,
+    Workflow,
     restart,
     task,
     to_value,
@@ -223,6 +224,13 @@ def test_events_and_earlier_languages_keep_their_limit():
         _ = cluster.start(earlier, "x", 1_100_000).result
     with pytest.raises(RequestError, match="the limit is 1,047,000"):
         cluster.send(noted, "key", "x" * 1_100_000)
+
+
+def test_a_builder_workflow_fails_at_the_large_result_of_its_child():
+    built = Workflow("built", lambda wf: wf.wait_for_child_wf(wf.run_wf("repeats", {"count": 2_000_000})))
+    run = Cluster(repeats, built).run_wf("built")
+
+    assert "has 2,000,004 bytes, and built takes at most 1,040,000" in run.read().thread_runs[0].error_message
 
 
 @pytest.mark.slow
