@@ -90,6 +90,18 @@ def upgrade(site):
     site.call("konik.RaiseVersion", version=version.KNOWN)
 
 
+@at(UNREGISTERED, of=["job-with-record"])
+def padded_output_in_version_8(site):
+    site.engine.view.put(version.KEY, keys.number(version.LARGE_RUNS.version - 1))
+    site.edits["ReportTask"] = {"output": {"json_obj": "{" + " " * limits.OBJECT_BYTES_MAX + "}"}}
+
+
+@at(UNREGISTERED, of=JOB)
+def large_input_in_version_8(site):
+    site.engine.view.put(version.KEY, keys.number(version.LARGE_RUNS.version - 1))
+    site.edits["RunWf"] = {"variables": {"text": {"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)}}}
+
+
 @at(UNSTARTED, of=[*BASIC, "built-values", "condition", "oversized-argument", "limited-neighbours"])
 def change_feed(site):
     site.call("PutSubscription", name="all")
@@ -158,6 +170,7 @@ start("null_input", variables={"text": {}})
 start("missing_input", variables={})
 start("unknown_input", JOB, variables={"other": {"int": 1}})
 start("large_input", variables={"text": {"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)}})
+start("larger_input", JOB, variables={"text": {"str": "x" * 5 * limits.OBJECT_BYTES_MAX}})
 start("half_large_input", variables={"text": {"str": "x" * (limits.OBJECT_BYTES_MAX // 2)}})
 
 report("log_output", JOB, log_output={"str": "done"})
@@ -166,6 +179,7 @@ report("no_time", time=None)
 report("no_output", output=None)
 report("wrong_output", output={"bytes": b"x"})
 report("large_output", output={"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)})
+report("larger_output", JOB + BUILT, output={"str": "x" * 2 * limits.OBJECT_BYTES_MAX})
 report("foreign_object", ["job-with-record"], output=FOREIGN_OBJECT)
 report("failure", [*BASIC, "saga", "held-failures"], status=TASK_FAILED)
 report("returned_attempt", JOB, status=TASK_PENDING)
