@@ -8,6 +8,7 @@ from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.tree import Json
 from konik.statemachine import version
 from konik.statemachine.programs.codec import Codec
+from konik.statemachine.programs.meter import capacity_of
 from konik.statemachine.programs.values.classes import RecordClass
 
 _PLAIN_SCALARS: Final = ("str", "int", "bool")
@@ -39,7 +40,7 @@ class DeclaredResult:
         shape = (
             self._shapes.of_whole(self.type, text[0] == "[", self._language) if self._is_decided_by_pattern else None
         )
-        return shape is None or not shape.matches(text)
+        return shape is None or not shape.matches(text, capacity_of(self._language).items)
 
 
 def _names_in(described: Json, codec: Codec) -> set[str]:

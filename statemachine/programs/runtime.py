@@ -248,7 +248,7 @@ class Runtime(Meter):
         per_unit = TAGGED_PER_UNIT if tags else JSON_PER_UNIT
         self.spend(40 + (len(text) + len(tags)) // (per_unit if self._has_packed_whole else COPIED_PER_UNIT))
         self._has_packed_whole = True
-        if not shape.matches(text):
+        if not shape.matches(text, self.capacity.items):
             return None
         unset = value.unset if version.UNSET_FIELDS.is_in(self.language) else b""
         if unset or tags:

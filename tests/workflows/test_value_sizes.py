@@ -22,6 +22,7 @@ from konik.sdk import (
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.resources import modules
 from konik.statemachine import limits
+from konik.statemachine.programs.codec.containers import ArrayType
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
@@ -238,3 +239,17 @@ def test_the_sdks_spaces_and_escapes_do_not_count():
     lines = ["ж" * 500] * 8_000
 
     assert Cluster(reverses).start(reverses, lines).result == lines
+
+
+def test_a_list_of_more_than_100_000_items_stays_packed():
+    @workflow
+    def flow(numbers: list[int]) -> int:
+        noted.wait("key")
+        return len(numbers)
+
+    cluster = Cluster(flow)
+    run = cluster.start(flow, [0] * 250_000)
+    with patch.object(ArrayType, "read", side_effect=AssertionError):
+        cluster.send(noted, "key", "")
+
+    assert run.result == 250_000

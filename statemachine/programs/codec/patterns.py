@@ -64,6 +64,13 @@ def members(member: str) -> str:
     return rf"\{{(?>(?>(?:{member})(?:,|(?=\}}))){{0,{SMALL.items}}})\}}"
 
 
+def compiled(pattern: str, *, has_escapes: bool, items: int) -> re.Pattern[str]:
+    """Compiles a pattern for texts with or without a backslash, and for collections of up to so many items."""
+    for factor in 2, 1:  # `re.escape` keeps a literal from looking like such a repetition.
+        pattern = pattern.replace(f"{{0,{factor * SMALL.items}}}", f"{{0,{factor * items}}}")
+    return re.compile(pattern if has_escapes else pattern.replace(STRING, PLAIN_STRING))
+
+
 def _untyped() -> str:
     """An object that starts with a key such as `$int` stands for another value, so it does not match."""
     container = "(?!)"

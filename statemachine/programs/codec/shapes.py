@@ -41,7 +41,7 @@ from konik.statemachine.programs.codec.tags import (
 )
 from konik.statemachine.programs.codec.wire_type import INNER, JSON, LAX, STRUCT, VARIABLE, Dialect, WireType
 from konik.statemachine.programs.errors import Raised, value_error
-from konik.statemachine.programs.meter import UNLIMITED, Meter
+from konik.statemachine.programs.meter import SMALL, UNLIMITED, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
 from konik.statemachine.programs.values.kinds import ALL_SET, Expired, List, Record, Sequence, Tuple, Uuid
@@ -227,20 +227,17 @@ class ContainerShape(PartShape):
     def __init__(self, pattern: str, kind: type[Packable], parts: list[PartShape]) -> None:
         super().__init__(pattern)
         self._kind, self._parts, self.depth = kind, parts, 1 + max([part.depth for part in parts], default=0)
+        self._compiled: dict[tuple[bool, int], re.Pattern[str]] = {}
         self._parts_keep_scalars = all(part.keeps_scalars for part in parts)
 
-    def matches(self, text: str) -> bool:
-        if (self._with_escapes if "\\" in text else self._without_escapes).fullmatch(text) is None:
+    def matches(self, text: str, items: int = SMALL.items) -> bool:
+        """`items` is the size limit of a collection."""
+        key = "\\" in text, items
+        if (compiled := self._compiled.get(key)) is None:
+            compiled = self._compiled[key] = patterns.compiled(self.pattern, has_escapes=key[0], items=items)
+        if compiled.fullmatch(text) is None:
             return False
         return self.test is None or self.test(json_text.parse_stored(text))
-
-    @cached_property
-    def _with_escapes(self) -> re.Pattern[str]:
-        return re.compile(self.pattern)
-
-    @cached_property
-    def _without_escapes(self) -> re.Pattern[str]:
-        return re.compile(self.pattern.replace(patterns.STRING, patterns.PLAIN_STRING))
 
     @cached_property
     def variants(self) -> dict[str, ContainerShape]:

@@ -14,7 +14,7 @@ from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.errors import Raised
-from konik.statemachine.programs.meter import LimitExceeded, Meter
+from konik.statemachine.programs.meter import LimitExceeded, Meter, capacity_of
 from konik.statemachine.programs.runtime import Definitions
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
@@ -83,7 +83,7 @@ def _fits_as_it_is(definitions: Definitions, name: str, value: VariableValue) ->
     if text := value.json_obj or value.json_arr:
         yield_after(len(text))
         shape = definitions.codec.shapes.of_whole(declared, case == "json_arr", definitions.language)
-        return shape is not None and shape.matches(text)
+        return shape is not None and shape.matches(text, capacity_of(definitions.language).items)
     return isinstance(declared, ScalarType) and declared.kind is _PLAIN_CASES.get(case)
 
 
