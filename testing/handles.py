@@ -198,7 +198,7 @@ class Run[R]:
             return f"its start is delayed until {run.delayed_until.ToJsonString()}; let that time pass with skip()"
         steps = self._node_runs() if self.is_held else ()
         for step in (each for each in steps if is_held(each)):
-            return f"it is held by hold_failures, until rescue() or fail(): {message_of(step.failures[-1])}"
+            return f"it is held as an incident, until rescue(), migrate() or fail(): {message_of(step.failures[-1])}"
         for task in self._task_runs():
             if task.status == TASK_PENDING and len(task.attempts) > 1:
                 error = task.attempts[-2].error.message

@@ -37,7 +37,7 @@ asked = Request("asked", str, int)
 def test_an_uncaught_error_holds_the_run_before_any_clean_up():
     desk = Desk(saga)
     assert (desk.kit.status, desk.kit.is_held, desk.notes) == ("RUNNING", True, [])
-    with pytest.raises(RunFailed, match="it is held by hold_failures.*the bank is down"):
+    with pytest.raises(RunFailed, match="it is held as an incident.*the bank is down"):
         _ = desk.kit.result
     (incident,) = desk.incidents()
     assert (incident.state, incident.step, incident.rescuable) == ("held", "charge", 1)
