@@ -41,7 +41,7 @@ PROGRAMS = {
     "uses of a refused value": """
         link = socket.socket()  # !
         vars(link)  # !
-        link.sendall(time.monotonic())  # !
+        link.sendall(time.process_time())  # !
         with link as opened:
             await opened.drain(load(name))
             input()  # !

@@ -35,6 +35,14 @@ def flow(numbers: list[int], text: str):
         "def first(items: Undefined) -> Undefined:\n    return items[0]\nreturn first(numbers)",
         "return RATES['high'] + or_zero()",
         "return {numbers[0]} ^ {2}, numbers[0] ^ 3",
+        "return [*pair(number) for number in numbers if number], sorted({*text for _ in numbers})",
+        "return [*pair(number) for number in parallel(numbers)]",
+        "return {**{text: pair(number)} for number in parallel(numbers)}",
+        "return {**{text: number, str(number): 0} for number in numbers}",
+        "return sum(*[number, 1] for number in numbers), any(*pair(number) for number in numbers)",
+        "return [*[*[a, b] for a in numbers] for b in numbers], [*(a for a in numbers) for _ in text]",
+        "return [*number for number in numbers]",
+        "return {**[(text, number)] for number in numbers}",
     ],
 )
 def test_it_gives_the_result_of_python(body):
@@ -45,9 +53,6 @@ def test_it_gives_the_result_of_python(body):
 @pytest.mark.parametrize(
     ("value", "reason"),
     [
-        ("[*pair(number) for number in parallel(numbers)]", "comprehension"),
-        ("{**{text: number} for number in numbers}", "comprehension"),
-        ("sum(*[number] for number in numbers)", "comprehension"),
         ("t'{text}'", "t-string"),
         ("RATES[text]", "frozendict"),
         ("frozendict(a=text)", "frozendict"),

@@ -125,8 +125,6 @@ REFUSED = [
     ("datetime.now()", "datetime.now()", "Write datetime.now(UTC)"),
     ("datetime.utcnow()", "datetime.utcnow()", "Write datetime.now(UTC)"),
     ('re.match("a", order.customer)', 're.match("a", order.customer)', "regular expression"),
-    ("[*part for part in order.customer]", "[*part for part in order.customer]", "a further `for`"),
-    ("{**part for part in [{}]}", "{**part for part in [{}]}", "for key, value in"),
     ("order.save()", 'open("orders.txt")', "does I/O"),
     ("forever(1)", "forever(n + 1)", "Write a loop"),
     ("cached(1)", "cached(1)", "Move it into a @task"),

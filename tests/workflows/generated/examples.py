@@ -66,7 +66,8 @@ FUNCTIONS = {
         list(itertools.repeat(s, times=n))""",
     "Other built-ins": """
         abs(-n); round(x); divmod(n, 2); pow(n, 2); bin(n); oct(n); hex(n); chr(n); ord(s[0]); repr(s); ascii(s)
-        format(x, '>6'); isinstance(n, int); type(n).__name__; getattr(s, 'missing', n); hasattr(s, 'upper')""",
+        format(x, '>6'); callable(len); isinstance(n, int); type(n).__name__
+        getattr(s, 'missing', n); hasattr(s, 'upper')""",
     "`math`": """
         math.ceil(x); math.floor(x); math.trunc(x); math.sqrt(x); math.isqrt(n); math.pow(x, n); math.exp(n - 3)
         math.log(n - 2); math.log2(n + 1); math.log10(n + 7); math.fabs(-x); math.fmod(n, x); math.copysign(n, -x)

@@ -16,7 +16,7 @@ from types import FunctionType
 from typing import Any, TypeGuard
 
 from konik.api.programs import tree
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import ir, library
 from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.deep_refusals import naming_the_call
 from konik.sdk.compiler.constructs.common.names import declare, nested_hints
@@ -35,8 +35,8 @@ _Hints = Mapping[str, Annotation]
 
 
 def is_users(function: FunctionType, to: Translator) -> bool:
-    """Whether the function is the user's own code or a `Calendar`'s, and not that of Python or of a library."""
-    if function.__module__ == Calendar.__module__:
+    """Whether the function is the user's own code or the SDK's workflow code, and not Python's or a library's."""
+    if str(function.__module__).startswith((Calendar.__module__, library.__name__)):
         return True
     package = str(function.__module__).partition(".")[0]
     # The workflow's own package may be installed among the libraries too.
@@ -108,7 +108,9 @@ def _omits_callback(argument: Operand, name: str, source: Source) -> TypeGuard[K
         return False
     nodes = list(ast.walk(source.tree))
     uses = [node for node in nodes if isinstance(node, ast.Name) and node.id == name]
-    is_called = any(isinstance(node, ast.Call) and node.func in uses for node in nodes)
+    called = [node.func for node in nodes if isinstance(node, ast.Call)]
+    called += [value for each in called if isinstance(each, ast.BoolOp) for value in each.values]
+    is_called = any(each in uses for each in called)
     return is_called and all(isinstance(use.ctx, ast.Load) for use in uses)
 
 

@@ -4,6 +4,7 @@ import ast
 import enum
 import inspect
 import logging
+import re
 import types
 from collections.abc import Sequence
 from contextlib import suppress
@@ -120,17 +121,32 @@ def _attribute_type(kind: type[object] | None, name: str) -> Annotation:
     return hints_of(member.fget).get("return") if isinstance(member, property) else None
 
 
+_MASKS: Final = frozenset({"Masked", "Secret", "SecretStr", "SecretBytes", "masked"})
+
+
 def evaluate(annotation: ast.expr, to: Translator) -> Annotation:
     """The type that an annotation names, also if parts of it are quoted. None for a plain `Final`."""
     outside = dict(to.context.scope.source.outside)
     holder = type("Holder", (), {"__annotations__": {"it": ast.unparse(annotation)}})
     try:
         found: Any = get_type_hints(holder, outside, outside, include_extras=True)["it"]
+    except NameError as error:
+        # Python never evaluates a local annotation, so it may name what only type checkers import.
+        if not _may_mask(annotation, outside):
+            return None
+        raise to.refuse(annotation, f"the annotation of a masked value cannot be read: {error}. {IMPORT_IT}") from error
     except Exception as error:  # An annotation can be any expression.
         raise to.refuse(annotation, f"the annotation cannot be read: {error}. {IMPORT_IT}") from error
     if found is Final:
         return None
     return get_args(found)[0] if get_origin(found) is Final else found
+
+
+def _may_mask(annotation: ast.expr, outside: dict[str, Any]) -> bool:
+    """Whether a part of an annotation that cannot be evaluated is a mask, which must not be ignored."""
+    words = re.findall(r"\w+", ast.unparse(annotation))
+    named = (outside[word] for word in words if word in outside)
+    return not _MASKS.isdisjoint(words) or any(map(is_masked_whole, named))
 
 
 def nested_hints(syntax: Definition, to: Translator) -> dict[str, Annotation]:

@@ -109,10 +109,6 @@ _BY_NAME = {
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
     "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
-    **_named(
-        "reads a clock of one machine. Subtract two values of datetime.now(UTC)",
-        time="monotonic monotonic_ns perf_counter perf_counter_ns",
-    ),
     "datetime.utcnow": _NOW,
     "datetime.today": f"{_NOW}.date()",
     "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",

@@ -181,6 +181,11 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     return Computed(result, hint)
 
 
+def call_none(node: ast.Call, to: Translator) -> Operand:
+    """Raises Python's TypeError, if a run gets to the call."""
+    return Computed(ir.last_of(to.code(_arguments_alone(node, to), node), tree.Which(None, [])))
+
+
 def _arguments_alone(node: ast.Call, to: Translator) -> Operand:
     """Python evaluates the arguments before it finds that None is not callable."""
     nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.args]

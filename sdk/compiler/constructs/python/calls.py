@@ -6,10 +6,11 @@ import enum
 import inspect
 import logging
 import operator
+import sys
 import types
 import typing
 from collections.abc import Callable, Hashable
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -47,7 +48,8 @@ from konik.sdk.compiler.constructs.steps import (
     tasks,
     waits,
 )
-from konik.sdk.compiler.source import signature_of
+from konik.sdk.compiler.library import equivalent_of, is_named
+from konik.sdk.compiler.source import parameters_of, signature_of
 from konik.sdk.compiler.translation import secret_constants
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
@@ -170,7 +172,10 @@ def _table_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> 
 
 
 def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
+    if called is None and _is_helpers_parameter(node.func, to):
+        return tables.call_none(node, to)
     _check_await(called, node, to)
+    called = equivalent_of(called) or called
     receiver, function = getattr(called, "__self__", None), getattr(called, "__func__", called)
     if isinstance(function, Hashable) and function in _INTRINSICS:
         return _INTRINSICS[function](node, to)
@@ -190,6 +195,11 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return logs.call_standard(called.__name__, node, to)
     if logs.is_get_logger(called):
         return logs.get_logger(node, to)
+    if isinstance(called, typing.NewType):
+        (value,) = _exactly(1, node, to)
+        return value
+    if is_named(called, "django.utils.timezone:now"):
+        return _django_now(node, to)
     if isinstance(called, operator.itemgetter | operator.attrgetter):
         return _getter(called, node, to)
     if (folded := _folded(called, node, to)) is not None:
@@ -207,6 +217,20 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)
     return _instantiate(typing.get_origin(called) or called, node, to)
+
+
+def _is_helpers_parameter(node: ast.expr, to: Translator) -> bool:
+    """A helper may test its optional callback in ways that the compiler does not follow, such as an early return."""
+    helpers = to.context.calls[1:]
+    return isinstance(node, ast.Name) and any(node.id in parameters_of(helper.tree) for helper in helpers)
+
+
+def _django_now(node: ast.Call, to: Translator) -> Operand:
+    _exactly(0, node, to)
+    settings = sys.modules["django.conf"].settings
+    if settings.configured and not settings.USE_TZ:
+        raise to.refuse(node, "without USE_TZ, now() depends on the machine's time zone. Write datetime.now(UTC)")
+    return Computed(ir.call("datetime.datetime.now", to.code(Known(UTC), node)), datetime)
 
 
 def _dict_of_objects(node: ast.Call, to: Translator) -> Operand | None:
@@ -368,6 +392,13 @@ def _isinstance(node: ast.Call, to: Translator) -> Operand:
     return classes.is_instance(value.code, wanted, node, to)
 
 
+def _callable(node: ast.Call, to: Translator) -> Operand:
+    (value,) = _exactly(1, node, to)
+    if not isinstance(value, Known):
+        raise to.refuse(node, "callable() needs a value that is known at compile time. Test for None instead")
+    return Known(isinstance(value.value, Closure) or callable(value.value))
+
+
 def _cast(node: ast.Call, to: Translator) -> Operand:
     _, value = _exactly(2, node, to)
     return value if isinstance(value, Known) else Computed(value.code)
@@ -389,6 +420,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     isinstance: _isinstance,
     getattr: partial(reflection.call, "getattr"),
     hasattr: partial(reflection.call, "hasattr"),
+    callable: _callable,
     typing.cast: _cast,
     print: logs.print_line,
     primitives.run_id: partial(_of_run, "konik.run_id"),

@@ -69,6 +69,38 @@ class _Parts:
         return block
 
 
+def _unpacked(node: concurrency.Comprehension) -> ast.expr | None:
+    """The iterable whose items a `*` or a `**` in the element adds."""
+    match node:
+        case ast.DictComp(mapping, None):
+            items = ast.Attribute(ast.Dict([None], [mapping]), "items", ast.Load())
+            return ast.fix_missing_locations(ast.copy_location(ast.Call(items, [], []), mapping))
+        case ast.DictComp():
+            return None
+        case _:
+            return node.elt.value if isinstance(node.elt, ast.Starred) else None
+
+
+def _without_unpacking(node: concurrency.Comprehension, to: Translator) -> concurrency.Comprehension:
+    """Rewrites `[*part for …]` as `[item for … for item in part]`."""
+    if (part := _unpacked(node)) is None:
+        return node
+    clauses = node.generators
+    if concurrency.is_parallel(clauses[0].iter, to):  # A parallel comprehension has only one `for`.
+        parts = ast.ListComp(ast.List([ast.Starred(part, ast.Load())], ast.Load()), clauses)
+        clauses = [ast.comprehension(ast.Name("%part", ast.Store()), parts, [], 0)]
+        part = ast.Name("%part", ast.Load())
+    plain: concurrency.Comprehension
+    if isinstance(node, ast.DictComp):
+        pair = ast.Tuple([ast.Name("%key", ast.Store()), ast.Name("%item", ast.Store())], ast.Store())
+        clauses = [*clauses, ast.comprehension(pair, part, [], 0)]
+        plain = ast.DictComp(ast.Name("%key", ast.Load()), ast.Name("%item", ast.Load()), clauses)
+    else:
+        clauses = [*clauses, ast.comprehension(ast.Name("%item", ast.Store()), part, [], 0)]
+        plain = type(node)(ast.Name("%item", ast.Load()), clauses)
+    return ast.fix_missing_locations(ast.copy_location(plain, node))
+
+
 def _translate(node: concurrency.Comprehension, to: Translator) -> _Parts:
     outer = to.context.scope
     first = expression_or_generator(node.generators[0].iter, to)  # Python evaluates it in the enclosing scope
@@ -125,6 +157,7 @@ def expression_or_generator(node: ast.expr, to: Translator) -> Operand:
 
 def collect(node: concurrency.Comprehension, kind: str, to: Translator, *, is_exhausted: bool = False) -> Operand:
     """`is_exhausted` says that a function takes all items of a generator, so that a list can stand for it."""
+    node = _without_unpacking(node, to)
     if concurrency.is_parallel(node.generators[0].iter, to):
         return concurrency.parallel_comprehension(node, kind, to)
     parts = _translate(node, to)
@@ -191,8 +224,9 @@ def feed(block: ir.Block, collected: Expression, receiver: Expression, method: s
     return False
 
 
-def searched(node: ast.GeneratorExp, stops_at: Callable[[Expression], Expression] | None, to: Translator) -> Operand:
+def searched(written: ast.GeneratorExp, stops_at: Callable[[Expression], Expression] | None, to: Translator) -> Operand:
     """A generator for any(), all() or next(), which stop early. With steps it gives a list of the deciding item."""
+    node = _without_unpacking(written, to)
     if concurrency.is_parallel(node.generators[0].iter, to):
         found = concurrency.parallel_comprehension(node, "list", to)
         return Computed(ir.call("iter", to.code(found, node)), type_of(found))

@@ -341,6 +341,9 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
     first = operands[0]()
     if isinstance(first, Known) and isinstance(first.value, bool | None) and bool(first.value) == (word == "or"):
         return first
+    if len(operands) == 2 and (is_none(first) or to.is_static(first)):  # `callback or default`
+        assert isinstance(first, Known)
+        return first if to.is_true(first, node) == (word == "or") else operands[1]()
     others = [to.conditional(each, node) for each in operands[1:]]
     hint = common([type_of(first), *(each.type for _, each in others)])
     if not any(steps for steps, _ in others):

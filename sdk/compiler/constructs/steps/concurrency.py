@@ -267,9 +267,9 @@ def element_parts(node: Comprehension, to: Translator) -> list[ast.expr]:
         case ast.DictComp(key, ast.expr() as value):
             return [key, value]
         case ast.DictComp():
-            raise to.refuse(node, "`**` in a comprehension is not supported. Add `for key, value in ….items()`")
+            raise to.refuse(node, "`**` is not supported in this comprehension. Add `for key, value in ….items()`")
         case _ if isinstance(node.elt, ast.Starred):
-            raise to.refuse(node, "`*` in a comprehension is not supported. Add a further `for` over the items")
+            raise to.refuse(node, "`*` is not supported in this comprehension. Add a further `for` over the items")
         case _:
             return [node.elt]
 

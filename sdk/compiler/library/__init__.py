@@ -1,0 +1,29 @@
+"""Functions of Python's library, written as workflow code. The compiler translates them in place of the originals.
+
+Their parameters have the names of the originals. They are of type `Any` where the run has to raise Python's TypeError.
+"""
+
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from konik.sdk.compiler.library import basics
+
+_EQUIVALENTS: dict[str, Callable[..., Any]] = {
+    "typing:assert_never": basics.assert_never,
+    "time:monotonic": basics.seconds,
+    "time:perf_counter": basics.seconds,
+    "time:monotonic_ns": basics.nanoseconds,
+    "time:perf_counter_ns": basics.nanoseconds,
+    "time:time_ns": basics.nanoseconds,
+}
+
+
+def is_named(function: object, path: str) -> bool:
+    """Whether the function is `module:name`. This imports nothing."""
+    module, _, name = path.partition(":")
+    return getattr(sys.modules.get(module), name, None) is function and function is not None
+
+
+def equivalent_of(function: object) -> Callable[..., Any] | None:
+    return next((equivalent for path, equivalent in _EQUIVALENTS.items() if is_named(function, path)), None)
