@@ -39,9 +39,30 @@ FUNCTIONS = _table("""
     math.pow math.prod(start) math.sqrt math.trunc random.choice random.randint random.random random.randrange
     random.sample(k) random.shuffle random.uniform time.time uuid.UUID(hex,int) uuid.uuid4
     itertools.repeat(times) konik.answered konik.comments konik.has_own konik.is_validated konik.keep_answers
+    itertools.accumulate(func,initial,iterable) itertools.batched(iterable,n,strict) itertools.chain
+    itertools.chain.from_iterable itertools.combinations(iterable,r) itertools.combinations_with_replacement(iterable,r)
+    itertools.compress(data,selectors) itertools.dropwhile itertools.filterfalse itertools.groupby(iterable,key)
+    itertools.islice itertools.pairwise itertools.permutations(iterable,r) itertools.product(repeat) itertools.starmap
+    itertools.takewhile itertools.tee itertools.zip_longest(fillvalue)
     konik.is_guest_answer
     konik.started_by
 """)
+
+RUNNING_CODE = frozenset(
+    """
+    filter map itertools.accumulate itertools.compress itertools.dropwhile itertools.filterfalse itertools.groupby
+    itertools.starmap itertools.takewhile
+    """.split()
+)
+"""The functions whose iterators run code of the workflow, so that a run cannot store them."""
+
+WRAPPING = frozenset(
+    """
+    enumerate iter zip itertools.batched itertools.chain itertools.chain.from_iterable itertools.islice
+    itertools.pairwise itertools.tee itertools.zip_longest
+    """.split()
+)
+"""The functions whose iterators a run can store if it can store their arguments, which they read on demand."""
 
 METHODS = _table("""
     capitalize casefold center count decode(encoding,errors) encode(encoding,errors) endswith find format(*) hex index

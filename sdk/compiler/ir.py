@@ -13,6 +13,7 @@ from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import stored
 from konik.api.programs.steps.traits import traits_of
+from konik.sdk.compiler import catalog
 
 Block = list[tree.Statement]
 
@@ -313,9 +314,11 @@ def is_literal(code: walker.Code) -> TypeGuard[tree.Literal]:
 def is_lazy(code: tree.Expression) -> bool:
     """Whether the expression gives an iterator that runs code of the workflow, and so cannot be stored."""
     match code:
-        case tree.Comprehension("generator") | tree.BuiltInCall("map" | "filter"):
+        case tree.Comprehension("generator"):
             return True
-        case tree.BuiltInCall("enumerate" | "zip" | "iter", arguments):
+        case tree.BuiltInCall(name) if name in catalog.RUNNING_CODE:
+            return True
+        case tree.BuiltInCall(name, arguments) if name in catalog.WRAPPING:
             return any(map(is_lazy, arguments))
         case _:
             return False

@@ -149,7 +149,7 @@ REFUSED = [
     ("step = charge if order.notes else refund", "charge", "choose between such objects with `if`"),
     ("lengths = (len(each) for each in order.notes)", "(len(each) for each in order.notes)", "list comprehension"),
     ("list(map(refund, [1]))", "refund", "Write a comprehension"),
-    ("for n in map(len, order.notes):\n  refund(n)", "map(len, order.notes)", "Write a list comprehension"),
+    ("for n in map(len, order.notes):\n  refund(n)", "map(len, order.notes)", "write a list comprehension"),
     ("with open('a') as file:\n  pass", "open('a')", "Use try/finally, or do this in a @task"),
     ("import absent", "import absent", "No module named 'absent'. Install the module"),
     ("from time import sleep", "from time import sleep", "Import it under another name"),

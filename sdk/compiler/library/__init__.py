@@ -11,6 +11,9 @@ from konik.sdk.compiler.library import basics
 
 _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "typing:assert_never": basics.assert_never,
+    "operator:add": basics.add,
+    "operator:sub": basics.sub,
+    "operator:mul": basics.mul,
     "time:monotonic": basics.seconds,
     "time:perf_counter": basics.seconds,
     "time:monotonic_ns": basics.nanoseconds,

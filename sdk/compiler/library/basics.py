@@ -1,4 +1,4 @@
-"""`assert_never`, and the clocks that stand for the cluster's time."""
+"""`assert_never`, the operators that `accumulate` usually gets, and the clocks that stand for the cluster's time."""
 
 import time
 from typing import Any, Never
@@ -11,6 +11,18 @@ def assert_never(arg: Any, /) -> Never:
     if len(shown) > _SHOWN_CHARACTERS_MAX:
         shown = shown[:_SHOWN_CHARACTERS_MAX] + "..."
     raise AssertionError(f"Expected code to be unreachable, but got: {shown}")
+
+
+def add(a: Any, b: Any, /) -> Any:
+    return a + b
+
+
+def sub(a: Any, b: Any, /) -> Any:
+    return a - b
+
+
+def mul(a: Any, b: Any, /) -> Any:
+    return a * b
 
 
 def seconds() -> float:

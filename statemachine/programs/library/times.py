@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta, timezone
+from decimal import Decimal
 from typing import Final, TypeAlias
 
 from konik.statemachine import version
@@ -123,6 +124,11 @@ def _fromtimestamp(runtime: Runtime, timestamp: Number, /, tz: AnyZone = None) -
     except OverflowError:
         raise (OverflowError if abs(timestamp) >= 2**63 else ValueError) from None
     return _astimezone(runtime, moment, tz)
+
+
+@function("datetime.datetime.fromtimestamp", invalid=_OUT_OF_RANGE, since=version.COMMON_LIBRARY)
+def _from_any_number(runtime: Runtime, timestamp: Number | Decimal, /, tz: AnyZone = None) -> datetime:
+    return _fromtimestamp(runtime, float(timestamp) if isinstance(timestamp, Decimal) else timestamp, tz)
 
 
 @function("datetime.datetime.combine")

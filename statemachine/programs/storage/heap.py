@@ -29,6 +29,7 @@ from konik.statemachine.programs.storage.cells import (
 )
 from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import range_text, scalar, scalar_text
+from konik.statemachine.programs.values import iterator_tools
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, EnumMember, RecordClass
 from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, Repeat, TableCursor, Zip
 from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple, Uuid
@@ -60,6 +61,7 @@ _SCALAR_COST: Final = 20
 _LOAD_FRAMES: Final = 8
 
 _TABLE: Final = ("first", "version")
+_SELECTIONS: Final = ("pools", "positions")
 _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
     "list": (List, ()),
     "deque": (Deque, ("maxlen", "version")),
@@ -79,6 +81,16 @@ _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
     "enumerate": (Enumerate, ("inner", "count")),
     "repeat": (Repeat, ("item", "left")),
     "zip": (Zip, ("inners", "strict")),
+    "chain": (iterator_tools.Chain, ("parts", "current")),
+    "islice": (iterator_tools.Slice, ("inner", "taken", "following", "stop", "step")),
+    "batched": (iterator_tools.Batches, ("inner", "size", "strict")),
+    "pairwise": (iterator_tools.Pairs, ("inner", "is_started", "previous")),
+    "zip_longest": (iterator_tools.LongestZip, ("inners", "fill")),
+    "tee": (iterator_tools.Tee, ("inner", "seen", "position")),
+    "product": (iterator_tools.Product, _SELECTIONS),
+    "combinations": (iterator_tools.Combinations, _SELECTIONS),
+    "multisets": (iterator_tools.Multisets, _SELECTIONS),
+    "permutations": (iterator_tools.Permutations, _SELECTIONS),
 }
 """The classes that have a head cell, by their stored name, each with the attributes that are loaded with it."""
 

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_text()
 
 MODULE = """
-import calendar, copy, dataclasses, enum, itertools, json, math, random, time as clock, typing
+import calendar, copy, dataclasses, enum, itertools, json, math, operator, random, time as clock, typing
 from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -64,6 +64,16 @@ FUNCTIONS = {
         len(s); sum(xs); min(xs); max(xs); sorted(xs); any(xs); all(xs); list(enumerate(xs)); list(zip(xs, s))
         list(map(str, xs)); list(filter(None, xs)); list(reversed(xs)); next(iter(xs))
         list(itertools.repeat(s, times=n))""",
+    "`itertools`": """
+        list(itertools.accumulate(xs)); list(itertools.batched(xs, 2)); list(itertools.chain(xs, s))
+        list(itertools.chain.from_iterable([xs, s])); list(itertools.combinations(xs, 2))
+        list(itertools.combinations_with_replacement(xs, 2)); list(itertools.compress(s, xs))
+        list(itertools.dropwhile(bool, xs)); list(itertools.filterfalse(None, xs)); list(itertools.islice(xs, 2))
+        [(key, list(group)) for key, group in itertools.groupby(s)]; list(itertools.pairwise(xs))
+        list(itertools.permutations(xs, 2)); list(itertools.product(xs, s)); list(itertools.takewhile(bool, xs))
+        list(itertools.starmap(lambda a, b: [b, a], zip(xs, s))); list(map(list, itertools.tee(xs)))
+        list(itertools.zip_longest(xs, s))""",
+    "`operator`": "operator.add(n, x); operator.sub(n, x); operator.mul(n, x)",
     "Other built-ins": """
         abs(-n); round(x); divmod(n, 2); pow(n, 2); bin(n); oct(n); hex(n); chr(n); ord(s[0]); repr(s); ascii(s)
         format(x, '>6'); callable(len); isinstance(n, int); type(n).__name__

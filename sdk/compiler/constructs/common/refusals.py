@@ -114,7 +114,8 @@ _BY_NAME = {
     "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
     "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",
     **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must be used in an `async with` statement"),
-    "itertools.count": "is not supported. Write `while True:` with a counter",
+    "itertools.count": "is not supported. Write `while True:` with a counter, or use enumerate()",
+    "itertools.cycle": "is not supported. Write `items[number % len(items)]` with a counter",
     **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),
     "konik.Calendar": _DEFINITION,
     "functools.partial": "is not supported. Write a lambda or a helper function",
@@ -125,7 +126,6 @@ _BY_NAME = {
 }
 _BY_PACKAGE = {
     **dict.fromkeys("requests httpx aiohttp boto3 botocore psycopg sqlalchemy redis".split(), _IO_LIBRARY),
-    "itertools": "is not supported. Write a comprehension, or slice the list",
     **dict.fromkeys(_LOGGING, ONLY_LOG_CALLS),
     "temporalio": "belongs to Temporal. See docs/guides/from-temporal.md",
     "pydantic": _VALIDATES,

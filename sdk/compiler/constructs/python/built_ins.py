@@ -15,7 +15,7 @@ from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.common import functions, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.names import iterable_code
-from konik.sdk.compiler.constructs.python import comprehensions
+from konik.sdk.compiler.constructs.python import comprehensions, iterator_tools
 from konik.sdk.compiler.constructs.python.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
 from konik.sdk.compiler.translation import zones
@@ -28,7 +28,7 @@ from konik.sdk.errors import WorkflowError
 from konik.sdk.resources import time_zones
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
-_STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
+_STAYS_LAZY = catalog.RUNNING_CODE | catalog.WRAPPING
 _STOPS_AT: dict[str, Callable[[tree.Expression], tree.Expression] | None] = {
     "any": lambda item: item,
     "all": lambda item: tree.UnaryOp("not", item),
@@ -71,7 +71,7 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     _use_function(call := tree.BuiltInCall(name, positional, named), operands, node, to)
     is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
     make = maker_of(operands, lambda given: function(*given)) if is_plain else None
-    return Computed(call, _result_type(name, function, operands), make)
+    return Computed(call, _result_type(name, function, operands, node), make)
 
 
 def _require_zone(key: str, node: ast.Call, to: Translator) -> None:
@@ -197,6 +197,8 @@ def _arguments(
     arities |= {keywords["default"]: 1} if "default" in keywords and name == "json.dumps" else {}
     if nodes and name in ("map", "filter", "collections.defaultdict"):
         arities[nodes[0]] = len(nodes) - 1 if name == "map" else int(name == "filter")
+    if name.startswith(iterator_tools.PREFIX):
+        arities = iterator_tools.callbacks(name, node, keywords, to)
 
     def translate(argument: ast.expr) -> Operand:
         if argument in arities:
@@ -242,7 +244,7 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     return Computed(tree.LambdaExpression([scope.variable(each).name for each in names], body))
 
 
-def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotation:
+def _result_type(name: str, function: Any, arguments: list[Operand], node: ast.Call) -> Annotation:
     first = type_of(arguments[0]) if arguments else None
     if name in ("list", "sorted", "set", "reversed"):
         return generic(set if name == "set" else list, element_of(first))
@@ -250,6 +252,11 @@ def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotati
         return generic(deque, element_of(first))
     if name == "itertools.repeat":
         return generic(Iterator, first)
+    if name.startswith(iterator_tools.PREFIX):
+        given = zip(node.args, arguments, strict=False)
+        return iterator_tools.result_type(
+            name, [None if isinstance(at, ast.Starred) else type_of(x) for at, x in given]
+        )
     if name in ("enumerate", "zip"):
         elements = [int, element_of(first)] if name == "enumerate" else map(element_of, map(type_of, arguments))
         return generic(list, generic(tuple, *(each or object for each in elements)))

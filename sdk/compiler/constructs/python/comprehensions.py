@@ -12,11 +12,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from konik.api.programs import tree
+from konik.api.programs import tree, walker
 from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir, stored_generators
 from konik.sdk.compiler.constructs.asyncio import awaitables
 from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
+from konik.sdk.compiler.constructs.python import iterator_tools
 from konik.sdk.compiler.constructs.steps import concurrency
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
@@ -107,6 +108,7 @@ def _translate(node: concurrency.Comprehension, to: Translator) -> _Parts:
     bindings = bindings_of(each.target for each in node.generators)
     scope = Scope(outer.source, bindings, outer, prefix=f"%{next(to.numbers)}.")
     clauses: list[_Clause] = []
+    accesses = len(to.accesses)
     with to.within(scope=scope, is_conditional=True):
         for index, each in enumerate(node.generators):
             if each.is_async:
@@ -125,15 +127,25 @@ def _translate(node: concurrency.Comprehension, to: Translator) -> _Parts:
         to.use(Operation.HASH, node, type_of(element[0]))
     parts = _Parts(scope, clauses, steps, codes, generic(_CLASSES[type(node)], *map(type_of, element)))
     for each, clause in zip(node.generators, clauses, strict=True):
-        if parts.has_steps and ir.is_lazy(clause.iterable):
-            raise to.refuse(each.iter, NOT_RESUMABLE)
+        if parts.has_steps:
+            clause.iterable = resumable(clause.iterable, accesses, each.iter, to)
     return parts
 
 
-NOT_RESUMABLE = (
-    "a loop that calls tasks or waits cannot iterate over a generator, map() or filter(). Write a list "
-    "comprehension here"
-)
+def resumable(iterable: Expression, first_access: int, node: ast.expr, to: Translator) -> Expression:
+    """The iterable of a loop with steps. `first_access` is the index of the loop's first access to a variable."""
+    code = iterator_tools.storable(iterable, to.accesses[first_access:], to)
+    if ir.is_lazy(code):
+        problem = "a loop that calls tasks or waits cannot iterate over a generator, map(), filter() or their like"
+        raise to.refuse(node, f"{problem}. {listing(code)}")
+    return code
+
+
+def listing(lazy: Expression) -> str:
+    """The advice for an iterator that cannot be stored. list() alone would leave the groups of `groupby` empty."""
+    if any(call.name == "itertools.groupby" for call in walker.find(lazy, tree.BuiltInCall)):
+        return "Write `[(key, list(group)) for key, group in groupby(…)]`"
+    return "Wrap it in list(), or write a list comprehension"
 
 
 @expression.register

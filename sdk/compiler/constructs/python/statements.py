@@ -43,7 +43,10 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
         return
     code = to.code(operand, value)
     if ir.is_lazy(code) and isinstance(node, ast.Name):
-        raise to.refuse(value, "the result of map() or filter() cannot be stored. Wrap it in list()")
+        raise to.refuse(
+            value,
+            f"an iterator that runs code, such as map() or filter(), cannot be stored. {comprehensions.listing(code)}",
+        )
     before, target, after = _target(node, code, type_of(operand), to, ())
     if before:  # Python evaluates the value before the target
         code = to.code(to.save(Computed(code)), value)
@@ -190,10 +193,11 @@ def _(node: ast.For, to: Translator) -> None:
         return
     iterable = comprehensions.expression_or_generator(node.iter, to)
     code, iterator, steps = names.iterable_code(iterable, node.iter, to), to.temporary(), to.steps
+    accesses = len(to.accesses)
     target = names.loop_target(node.target, iterable, code, to)
     body = to.nested(node.body, in_loop=True)
-    if to.steps > steps and ir.is_lazy(code):
-        raise to.refuse(node.iter, comprehensions.NOT_RESUMABLE)
+    if to.steps > steps:
+        code = comprehensions.resumable(code, accesses, node.iter, to)
     to.emit(ir.For(target, code, iterator, body, to.nested(node.orelse)))
 
 

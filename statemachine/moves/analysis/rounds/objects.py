@@ -419,9 +419,12 @@ class Objects:
         made = self._object(site, items.union(other_items, *named.values()))
         if "dict" in name:  # It takes pairs, or one value for all keys.
             self._put(made, None, self._parts(items | other_items) | (others if name == "dict.fromkeys" else _NONE))
-        if name in _NESTING:
+        is_tool = name.startswith("itertools.") and name != "itertools.repeat"
+        if name in ("itertools.chain", "itertools.chain.from_iterable"):  # `chain(*parts)` has one more level too.
+            self._put(made, None, self._parts(items))
+        if name in _NESTING or is_tool:
             self._put(made, None, made)
-        if name in _ITERATORS or name == "collections.defaultdict":
+        if name in _ITERATORS or is_tool or name == "collections.defaultdict":
             self._add(self._consumed, min(made), made | self._consumed_with(first | others))
         if name.endswith(("copy", "replace", "evolve")):
             classes = {("class", each) for each in self.tagged("class", first)}

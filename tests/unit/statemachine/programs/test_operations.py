@@ -13,7 +13,11 @@ from tests.unit.statemachine.programs.written_programs import EVERYDAY
 LOUD = (("Unsupported", "BaseException"), ("LimitExceeded", "BaseException"))
 
 # CPython's behaviour here depends on its version, on the C library, or on whether a string is copied.
-VARIES = re.compile(r"is_integer|splitlines|log10|exclude_none|r = (map|filter)\(")
+VARIES = re.compile(r"is_integer|splitlines|log10|exclude_none")
+# The compiler passes a lambda as the function. CPython notices another value only when it calls that.
+TAKES_FUNCTION = re.compile(
+    r"r = (map|filter|itertools.(accumulate|dropwhile|filterfalse|groupby|starmap|takewhile))\("
+)
 STRING_ENUM = re.compile(r"Size\.|Mode\.")
 # Python does not define whether two equal tuple literals are one object.
 EQUAL_LITERALS = re.compile(r"= \((\(.*\))\), \(\1\), .*\nr = a is ")
@@ -30,6 +34,8 @@ def check(setup, source, stored):
     is_new = "slice(" in repr(theirs.names) or ("^" in source and setup.count("Counter") > 1)
     if is_new and ours.classes[:1] == ("TypeError",):
         return False  # As in Python 3.11, a slice is no key, and counters have no `^`.
+    if TAKES_FUNCTION.search(source) and ours.classes[:1] == ("TypeError",):
+        return False
     if EQUAL_LITERALS.search(f"{setup}\n{source}"):
         return False
     if not VARIES.search(source) and not (STRING_ENUM.search(setup) and re.search("split|partition|format|%", source)):
