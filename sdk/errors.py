@@ -20,7 +20,15 @@ _WORD_CHARACTERS_MAX = 300
 """More than a chosen run id has."""
 _MESSAGE_LINE_CHARACTERS_MAX = 2_000
 
-_REPAIRS = ("RepairWfRun", "GetVariablesAtStep", "RescueThreadRun", "FailWfRun", "RetryCompensations", "EraseWfRun")
+_REPAIRS = (
+    "RepairWfRun",
+    "GetVariablesAtStep",
+    "RescueThreadRun",
+    "FailWfRun",
+    "RetryCompensations",
+    "SupplyResult",
+    "EraseWfRun",
+)
 """Their refusals explain themselves, and the general hint of a status would mislead."""
 _SENDS = ("PutCorrelatedEvent", "PutExternalEvent")
 """So do their refusals of an event that no run can take."""

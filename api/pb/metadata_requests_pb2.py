@@ -34,7 +34,7 @@ from konik.api.pb import workflow_migration_pb2 as konik_dot_v1_dot_workflow__mi
 konik_dot_v1_dot_workflow__migration__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n konik/v1/metadata_requests.proto\x12\x08konik.v1\x1a\x1akonik/v1/expressions.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\x1a\x16konik/v1/wf_spec.proto\x1a!konik/v1/workflow_migration.proto\"\xfe\x04\n\x10PutWfSpecRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x41\n\x0cthread_specs\x18\x05 \x03(\x0b\x32+.konik.v1.PutWfSpecRequest.ThreadSpecsEntry\x12\x1e\n\x16\x65ntrypoint_thread_name\x18\x06 \x01(\t\x12@\n\x10retention_policy\x18\x08 \x01(\x0b\x32!.konik.v1.WorkflowRetentionPolicyH\x00\x88\x01\x01\x12\x43\n\x0eparent_wf_spec\x18\t \x01(\x0b\x32&.konik.v1.WfSpec.ParentWfSpecReferenceH\x01\x88\x01\x01\x12\x34\n\x0f\x61llowed_updates\x18\n \x01(\x0e\x32\x1b.konik.v1.AllowedUpdateType\x12\x0f\n\x06module\x18\xe8\x07 \x01(\t\x12*\n\x0binput_index\x18\xfc\x07 \x01(\x0b\x32\x14.konik.v1.InputIndex\x12&\n\x07sources\x18\x9a\x08 \x03(\x0b\x32\x14.konik.v1.SourceText\x12\x14\n\x0b\x66ingerprint\x18\x9b\x08 \x01(\t\x12\x15\n\x0cunless_known\x18\x9c\x08 \x01(\x08\x12&\n\tif_latest\x18\x9d\x08 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x1aH\n\x10ThreadSpecsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12#\n\x05value\x18\x02 \x01(\x0b\x32\x14.konik.v1.ThreadSpec:\x02\x38\x01\x42\x13\n\x11_retention_policyB\x11\n\x0f_parent_wf_specJ\x04\x08\x02\x10\x03J\x04\x08\x03\x10\x04J\x04\x08\x04\x10\x05\"\xaf\x02\n\x11PutTaskDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12)\n\ninput_vars\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12)\n\x0breturn_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnType\x12\x18\n\x0b\x64\x65scription\x18\x04 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0bmerge_masks\x18\xe8\x07 \x01(\x08\x12\x14\n\x0b\x66ingerprint\x18\x9a\x08 \x01(\t\x12\x12\n\tsignature\x18\x9b\x08 \x01(\t\x12\x19\n\x10\x66ollows_revision\x18\x9c\x08 \x01(\r\x12\x12\n\tis_forced\x18\x9d\x08 \x01(\x08\x12\x1d\n\x14\x62\x65gins_stored_result\x18\x84  \x01(\x08\x42\x0e\n\x0c_description\"\xd2\x01\n\x13PutStructDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x18\n\x0b\x64\x65scription\x18\x02 \x01(\tH\x00\x88\x01\x01\x12-\n\nstruct_def\x18\x03 \x01(\x0b\x32\x19.konik.v1.InlineStructDef\x12=\n\x0f\x61llowed_updates\x18\x04 \x01(\x0e\x32$.konik.v1.StructDefCompatibilityType\x12\x15\n\x0cunless_known\x18\x9a\x08 \x01(\x08\x42\x0e\n\x0c_description\"\xc2\x01\n!ValidateStructDefEvolutionRequest\x12,\n\rstruct_def_id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12-\n\nstruct_def\x18\x02 \x01(\x0b\x32\x19.konik.v1.InlineStructDef\x12@\n\x12\x63ompatibility_type\x18\x03 \x01(\x0e\x32$.konik.v1.StructDefCompatibilityType\"6\n\"ValidateStructDefEvolutionResponse\x12\x10\n\x08is_valid\x18\x01 \x01(\x08\"V\n\x14\x44\x65leteTaskDefRequest\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"Z\n\x16\x44\x65leteStructDefRequest\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"T\n\x13\x44\x65leteWfSpecRequest\x12\x1e\n\x02id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"\xbb\x02\n\x1fPutWorkflowMigrationPlanRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12&\n\nold_wfSpec\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x15\n\rmajor_version\x18\x03 \x01(\x05\x12\x10\n\x08revision\x18\x04 \x01(\x05\x12Z\n\x11thread_migrations\x18\x05 \x03(\x0b\x32?.konik.v1.PutWorkflowMigrationPlanRequest.ThreadMigrationsEntry\x1a]\n\x15ThreadMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x33\n\x05value\x18\x02 \x01(\x0b\x32$.konik.v1.ThreadMigrationPlanRequest:\x02\x38\x01\"S\n\"DeleteWorkflowMigrationPlanRequest\x12-\n\x02id\x18\x01 \x01(\x0b\x32!.konik.v1.WorkflowMigrationPlanId\"\xda\x02\n!ApplyWorkflowMigrationPlanRequest\x12-\n\x02id\x18\x01 \x01(\x0b\x32!.konik.v1.WorkflowMigrationPlanId\x12#\n\x08wfRun_id\x18\x02 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12h\n\x18migration_vars_by_thread\x18\x03 \x03(\x0b\x32\x46.konik.v1.ApplyWorkflowMigrationPlanRequest.MigrationVarsByThreadEntry\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\x12\x0f\n\x06\x63\x61ller\x18\xf5\x12 \x01(\t\x1aU\n\x1aMigrationVarsByThreadEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.MigrationVars:\x02\x38\x01\"\x85\x01\n\x14MigrateWfSpecRequest\x12\'\n\x0bold_wf_spec\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x33\n\tmigration\x18\x02 \x01(\x0b\x32 .konik.v1.WfSpecVersionMigration\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"j\n\x16GetLatestWfSpecRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1a\n\rmajor_version\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\x14\n\x0b\x66ingerprint\x18\x9a\x08 \x01(\tB\x10\n\x0e_major_version*P\n\x11\x41llowedUpdateType\x12\x0f\n\x0b\x41LL_UPDATES\x10\x00\x12\x1a\n\x16MINOR_REVISION_UPDATES\x10\x01\x12\x0e\n\nNO_UPDATES\x10\x02*X\n\x1aStructDefCompatibilityType\x12\x15\n\x11NO_SCHEMA_UPDATES\x10\x00\x12#\n\x1f\x46ULLY_COMPATIBLE_SCHEMA_UPDATES\x10\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n konik/v1/metadata_requests.proto\x12\x08konik.v1\x1a\x1akonik/v1/expressions.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\x1a\x16konik/v1/wf_spec.proto\x1a!konik/v1/workflow_migration.proto\"\xfe\x04\n\x10PutWfSpecRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x41\n\x0cthread_specs\x18\x05 \x03(\x0b\x32+.konik.v1.PutWfSpecRequest.ThreadSpecsEntry\x12\x1e\n\x16\x65ntrypoint_thread_name\x18\x06 \x01(\t\x12@\n\x10retention_policy\x18\x08 \x01(\x0b\x32!.konik.v1.WorkflowRetentionPolicyH\x00\x88\x01\x01\x12\x43\n\x0eparent_wf_spec\x18\t \x01(\x0b\x32&.konik.v1.WfSpec.ParentWfSpecReferenceH\x01\x88\x01\x01\x12\x34\n\x0f\x61llowed_updates\x18\n \x01(\x0e\x32\x1b.konik.v1.AllowedUpdateType\x12\x0f\n\x06module\x18\xe8\x07 \x01(\t\x12*\n\x0binput_index\x18\xfc\x07 \x01(\x0b\x32\x14.konik.v1.InputIndex\x12&\n\x07sources\x18\x9a\x08 \x03(\x0b\x32\x14.konik.v1.SourceText\x12\x14\n\x0b\x66ingerprint\x18\x9b\x08 \x01(\t\x12\x15\n\x0cunless_known\x18\x9c\x08 \x01(\x08\x12&\n\tif_latest\x18\x9d\x08 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x1aH\n\x10ThreadSpecsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12#\n\x05value\x18\x02 \x01(\x0b\x32\x14.konik.v1.ThreadSpec:\x02\x38\x01\x42\x13\n\x11_retention_policyB\x11\n\x0f_parent_wf_specJ\x04\x08\x02\x10\x03J\x04\x08\x03\x10\x04J\x04\x08\x04\x10\x05\"\xc6\x02\n\x11PutTaskDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12)\n\ninput_vars\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12)\n\x0breturn_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnType\x12\x18\n\x0b\x64\x65scription\x18\x04 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0bmerge_masks\x18\xe8\x07 \x01(\x08\x12\x14\n\x0b\x66ingerprint\x18\x9a\x08 \x01(\t\x12\x12\n\tsignature\x18\x9b\x08 \x01(\t\x12\x19\n\x10\x66ollows_revision\x18\x9c\x08 \x01(\r\x12\x12\n\tis_forced\x18\x9d\x08 \x01(\x08\x12\x1d\n\x14\x62\x65gins_stored_result\x18\x84  \x01(\x08\x12\x15\n\x0c\x61\x64\x64s_members\x18\xe8  \x01(\x08\x42\x0e\n\x0c_description\"\xd2\x01\n\x13PutStructDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x18\n\x0b\x64\x65scription\x18\x02 \x01(\tH\x00\x88\x01\x01\x12-\n\nstruct_def\x18\x03 \x01(\x0b\x32\x19.konik.v1.InlineStructDef\x12=\n\x0f\x61llowed_updates\x18\x04 \x01(\x0e\x32$.konik.v1.StructDefCompatibilityType\x12\x15\n\x0cunless_known\x18\x9a\x08 \x01(\x08\x42\x0e\n\x0c_description\"\xc2\x01\n!ValidateStructDefEvolutionRequest\x12,\n\rstruct_def_id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12-\n\nstruct_def\x18\x02 \x01(\x0b\x32\x19.konik.v1.InlineStructDef\x12@\n\x12\x63ompatibility_type\x18\x03 \x01(\x0e\x32$.konik.v1.StructDefCompatibilityType\"6\n\"ValidateStructDefEvolutionResponse\x12\x10\n\x08is_valid\x18\x01 \x01(\x08\"V\n\x14\x44\x65leteTaskDefRequest\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"Z\n\x16\x44\x65leteStructDefRequest\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"T\n\x13\x44\x65leteWfSpecRequest\x12\x1e\n\x02id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"\xbb\x02\n\x1fPutWorkflowMigrationPlanRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12&\n\nold_wfSpec\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x15\n\rmajor_version\x18\x03 \x01(\x05\x12\x10\n\x08revision\x18\x04 \x01(\x05\x12Z\n\x11thread_migrations\x18\x05 \x03(\x0b\x32?.konik.v1.PutWorkflowMigrationPlanRequest.ThreadMigrationsEntry\x1a]\n\x15ThreadMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x33\n\x05value\x18\x02 \x01(\x0b\x32$.konik.v1.ThreadMigrationPlanRequest:\x02\x38\x01\"S\n\"DeleteWorkflowMigrationPlanRequest\x12-\n\x02id\x18\x01 \x01(\x0b\x32!.konik.v1.WorkflowMigrationPlanId\"\xda\x02\n!ApplyWorkflowMigrationPlanRequest\x12-\n\x02id\x18\x01 \x01(\x0b\x32!.konik.v1.WorkflowMigrationPlanId\x12#\n\x08wfRun_id\x18\x02 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12h\n\x18migration_vars_by_thread\x18\x03 \x03(\x0b\x32\x46.konik.v1.ApplyWorkflowMigrationPlanRequest.MigrationVarsByThreadEntry\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\x12\x0f\n\x06\x63\x61ller\x18\xf5\x12 \x01(\t\x1aU\n\x1aMigrationVarsByThreadEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.MigrationVars:\x02\x38\x01\"\x85\x01\n\x14MigrateWfSpecRequest\x12\'\n\x0bold_wf_spec\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x33\n\tmigration\x18\x02 \x01(\x0b\x32 .konik.v1.WfSpecVersionMigration\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"j\n\x16GetLatestWfSpecRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1a\n\rmajor_version\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\x14\n\x0b\x66ingerprint\x18\x9a\x08 \x01(\tB\x10\n\x0e_major_version*P\n\x11\x41llowedUpdateType\x12\x0f\n\x0b\x41LL_UPDATES\x10\x00\x12\x1a\n\x16MINOR_REVISION_UPDATES\x10\x01\x12\x0e\n\nNO_UPDATES\x10\x02*X\n\x1aStructDefCompatibilityType\x12\x15\n\x11NO_SCHEMA_UPDATES\x10\x00\x12#\n\x1f\x46ULLY_COMPATIBLE_SCHEMA_UPDATES\x10\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -47,40 +47,40 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST_THREADMIGRATIONSENTRY']._serialized_options = b'8\001'
   _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST_MIGRATIONVARSBYTHREADENTRY']._loaded_options = None
   _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST_MIGRATIONVARSBYTHREADENTRY']._serialized_options = b'8\001'
-  _globals['_ALLOWEDUPDATETYPE']._serialized_start=2851
-  _globals['_ALLOWEDUPDATETYPE']._serialized_end=2931
-  _globals['_STRUCTDEFCOMPATIBILITYTYPE']._serialized_start=2933
-  _globals['_STRUCTDEFCOMPATIBILITYTYPE']._serialized_end=3021
+  _globals['_ALLOWEDUPDATETYPE']._serialized_start=2874
+  _globals['_ALLOWEDUPDATETYPE']._serialized_end=2954
+  _globals['_STRUCTDEFCOMPATIBILITYTYPE']._serialized_start=2956
+  _globals['_STRUCTDEFCOMPATIBILITYTYPE']._serialized_end=3044
   _globals['_PUTWFSPECREQUEST']._serialized_start=177
   _globals['_PUTWFSPECREQUEST']._serialized_end=815
   _globals['_PUTWFSPECREQUEST_THREADSPECSENTRY']._serialized_start=685
   _globals['_PUTWFSPECREQUEST_THREADSPECSENTRY']._serialized_end=757
   _globals['_PUTTASKDEFREQUEST']._serialized_start=818
-  _globals['_PUTTASKDEFREQUEST']._serialized_end=1121
-  _globals['_PUTSTRUCTDEFREQUEST']._serialized_start=1124
-  _globals['_PUTSTRUCTDEFREQUEST']._serialized_end=1334
-  _globals['_VALIDATESTRUCTDEFEVOLUTIONREQUEST']._serialized_start=1337
-  _globals['_VALIDATESTRUCTDEFEVOLUTIONREQUEST']._serialized_end=1531
-  _globals['_VALIDATESTRUCTDEFEVOLUTIONRESPONSE']._serialized_start=1533
-  _globals['_VALIDATESTRUCTDEFEVOLUTIONRESPONSE']._serialized_end=1587
-  _globals['_DELETETASKDEFREQUEST']._serialized_start=1589
-  _globals['_DELETETASKDEFREQUEST']._serialized_end=1675
-  _globals['_DELETESTRUCTDEFREQUEST']._serialized_start=1677
-  _globals['_DELETESTRUCTDEFREQUEST']._serialized_end=1767
-  _globals['_DELETEWFSPECREQUEST']._serialized_start=1769
-  _globals['_DELETEWFSPECREQUEST']._serialized_end=1853
-  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST']._serialized_start=1856
-  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST']._serialized_end=2171
-  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST_THREADMIGRATIONSENTRY']._serialized_start=2078
-  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST_THREADMIGRATIONSENTRY']._serialized_end=2171
-  _globals['_DELETEWORKFLOWMIGRATIONPLANREQUEST']._serialized_start=2173
-  _globals['_DELETEWORKFLOWMIGRATIONPLANREQUEST']._serialized_end=2256
-  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST']._serialized_start=2259
-  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST']._serialized_end=2605
-  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST_MIGRATIONVARSBYTHREADENTRY']._serialized_start=2520
-  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST_MIGRATIONVARSBYTHREADENTRY']._serialized_end=2605
-  _globals['_MIGRATEWFSPECREQUEST']._serialized_start=2608
-  _globals['_MIGRATEWFSPECREQUEST']._serialized_end=2741
-  _globals['_GETLATESTWFSPECREQUEST']._serialized_start=2743
-  _globals['_GETLATESTWFSPECREQUEST']._serialized_end=2849
+  _globals['_PUTTASKDEFREQUEST']._serialized_end=1144
+  _globals['_PUTSTRUCTDEFREQUEST']._serialized_start=1147
+  _globals['_PUTSTRUCTDEFREQUEST']._serialized_end=1357
+  _globals['_VALIDATESTRUCTDEFEVOLUTIONREQUEST']._serialized_start=1360
+  _globals['_VALIDATESTRUCTDEFEVOLUTIONREQUEST']._serialized_end=1554
+  _globals['_VALIDATESTRUCTDEFEVOLUTIONRESPONSE']._serialized_start=1556
+  _globals['_VALIDATESTRUCTDEFEVOLUTIONRESPONSE']._serialized_end=1610
+  _globals['_DELETETASKDEFREQUEST']._serialized_start=1612
+  _globals['_DELETETASKDEFREQUEST']._serialized_end=1698
+  _globals['_DELETESTRUCTDEFREQUEST']._serialized_start=1700
+  _globals['_DELETESTRUCTDEFREQUEST']._serialized_end=1790
+  _globals['_DELETEWFSPECREQUEST']._serialized_start=1792
+  _globals['_DELETEWFSPECREQUEST']._serialized_end=1876
+  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST']._serialized_start=1879
+  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST']._serialized_end=2194
+  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST_THREADMIGRATIONSENTRY']._serialized_start=2101
+  _globals['_PUTWORKFLOWMIGRATIONPLANREQUEST_THREADMIGRATIONSENTRY']._serialized_end=2194
+  _globals['_DELETEWORKFLOWMIGRATIONPLANREQUEST']._serialized_start=2196
+  _globals['_DELETEWORKFLOWMIGRATIONPLANREQUEST']._serialized_end=2279
+  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST']._serialized_start=2282
+  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST']._serialized_end=2628
+  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST_MIGRATIONVARSBYTHREADENTRY']._serialized_start=2543
+  _globals['_APPLYWORKFLOWMIGRATIONPLANREQUEST_MIGRATIONVARSBYTHREADENTRY']._serialized_end=2628
+  _globals['_MIGRATEWFSPECREQUEST']._serialized_start=2631
+  _globals['_MIGRATEWFSPECREQUEST']._serialized_end=2764
+  _globals['_GETLATESTWFSPECREQUEST']._serialized_start=2766
+  _globals['_GETLATESTWFSPECREQUEST']._serialized_end=2872
 # @@protoc_insertion_point(module_scope)

@@ -64,7 +64,7 @@ class PutWfSpecRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., thread_specs: _Optional[_Mapping[str, _wf_spec_pb2.ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[_wf_spec_pb2.WorkflowRetentionPolicy, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[_wf_spec_pb2.WfSpec.ParentWfSpecReference, _Mapping]] = ..., allowed_updates: _Optional[_Union[AllowedUpdateType, str]] = ..., module: _Optional[str] = ..., input_index: _Optional[_Union[_wf_spec_pb2.InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[_wf_spec_pb2.SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., unless_known: _Optional[bool] = ..., if_latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class PutTaskDefRequest(_message.Message):
-    __slots__ = ("name", "input_vars", "return_type", "description", "merge_masks", "fingerprint", "signature", "follows_revision", "is_forced", "begins_stored_result")
+    __slots__ = ("name", "input_vars", "return_type", "description", "merge_masks", "fingerprint", "signature", "follows_revision", "is_forced", "begins_stored_result", "adds_members")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INPUT_VARS_FIELD_NUMBER: _ClassVar[int]
     RETURN_TYPE_FIELD_NUMBER: _ClassVar[int]
@@ -75,6 +75,7 @@ class PutTaskDefRequest(_message.Message):
     FOLLOWS_REVISION_FIELD_NUMBER: _ClassVar[int]
     IS_FORCED_FIELD_NUMBER: _ClassVar[int]
     BEGINS_STORED_RESULT_FIELD_NUMBER: _ClassVar[int]
+    ADDS_MEMBERS_FIELD_NUMBER: _ClassVar[int]
     name: str
     input_vars: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableDef]
     return_type: _values_pb2.ReturnType
@@ -85,7 +86,8 @@ class PutTaskDefRequest(_message.Message):
     follows_revision: int
     is_forced: bool
     begins_stored_result: bool
-    def __init__(self, name: _Optional[str] = ..., input_vars: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., return_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., description: _Optional[str] = ..., merge_masks: _Optional[bool] = ..., fingerprint: _Optional[str] = ..., signature: _Optional[str] = ..., follows_revision: _Optional[int] = ..., is_forced: _Optional[bool] = ..., begins_stored_result: _Optional[bool] = ...) -> None: ...
+    adds_members: bool
+    def __init__(self, name: _Optional[str] = ..., input_vars: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., return_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., description: _Optional[str] = ..., merge_masks: _Optional[bool] = ..., fingerprint: _Optional[str] = ..., signature: _Optional[str] = ..., follows_revision: _Optional[int] = ..., is_forced: _Optional[bool] = ..., begins_stored_result: _Optional[bool] = ..., adds_members: _Optional[bool] = ...) -> None: ...
 
 class PutStructDefRequest(_message.Message):
     __slots__ = ("name", "description", "struct_def", "allowed_updates", "unless_known")

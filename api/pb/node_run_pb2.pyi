@@ -241,10 +241,20 @@ class LogLine(_message.Message):
     def __init__(self, level: _Optional[int] = ..., text: _Optional[str] = ..., place: _Optional[str] = ...) -> None: ...
 
 class TaskNodeRun(_message.Message):
-    __slots__ = ("task_run_id",)
+    __slots__ = ("task_run_id", "doubt")
+    class Doubt(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        NONE: _ClassVar[TaskNodeRun.Doubt]
+        LOST: _ClassVar[TaskNodeRun.Doubt]
+        NEW_MEMBERS: _ClassVar[TaskNodeRun.Doubt]
+    NONE: TaskNodeRun.Doubt
+    LOST: TaskNodeRun.Doubt
+    NEW_MEMBERS: TaskNodeRun.Doubt
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    DOUBT_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ...) -> None: ...
+    doubt: TaskNodeRun.Doubt
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., doubt: _Optional[_Union[TaskNodeRun.Doubt, str]] = ...) -> None: ...
 
 class ThrowEventNodeRun(_message.Message):
     __slots__ = ("workflow_event_id",)

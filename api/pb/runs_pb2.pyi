@@ -69,6 +69,16 @@ class RetryCompensationsRequest(_message.Message):
     reason: str
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
+class SupplyResultRequest(_message.Message):
+    __slots__ = ("task_run_id", "result", "reason")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    result: _values_pb2.VariableValue
+    reason: str
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., result: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
+
 class EraseWfRunRequest(_message.Message):
     __slots__ = ("wf_run_id",)
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]

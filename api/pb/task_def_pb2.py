@@ -32,7 +32,7 @@ from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/task_def.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/expressions.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\x9e\x02\n\x07TaskDef\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskDefId\x12)\n\ninput_vars\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12.\n\ncreated_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12.\n\x0breturn_type\x18\x04 \x01(\x0b\x32\x14.konik.v1.ReturnTypeH\x00\x88\x01\x01\x12\x18\n\x0b\x64\x65scription\x18\x05 \x01(\tH\x01\x88\x01\x01\x12-\n\trevisions\x18\x9a\x08 \x03(\x0b\x32\x19.konik.v1.TaskDefRevisionB\x0e\n\x0c_return_typeB\x0e\n\x0c_description\"\xc1\x01\n\x0fTaskDefRevision\x12\x13\n\x0b\x66ingerprint\x18\x01 \x01(\t\x12)\n\ninput_vars\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12)\n\x0breturn_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnType\x12\x11\n\tsignature\x18\x04 \x01(\t\x12\x11\n\tis_forced\x18\x05 \x01(\x08\x12\x1d\n\x14\x62\x65gins_stored_result\x18\x84  \x01(\x08\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/task_def.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/expressions.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\x9e\x02\n\x07TaskDef\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskDefId\x12)\n\ninput_vars\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12.\n\ncreated_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12.\n\x0breturn_type\x18\x04 \x01(\x0b\x32\x14.konik.v1.ReturnTypeH\x00\x88\x01\x01\x12\x18\n\x0b\x64\x65scription\x18\x05 \x01(\tH\x01\x88\x01\x01\x12-\n\trevisions\x18\x9a\x08 \x03(\x0b\x32\x19.konik.v1.TaskDefRevisionB\x0e\n\x0c_return_typeB\x0e\n\x0c_description\"\xd8\x01\n\x0fTaskDefRevision\x12\x13\n\x0b\x66ingerprint\x18\x01 \x01(\t\x12)\n\ninput_vars\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12)\n\x0breturn_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnType\x12\x11\n\tsignature\x18\x04 \x01(\t\x12\x11\n\tis_forced\x18\x05 \x01(\x08\x12\x1d\n\x14\x62\x65gins_stored_result\x18\x84  \x01(\x08\x12\x15\n\x0c\x61\x64\x64s_members\x18\xe8  \x01(\x08\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -42,5 +42,5 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_TASKDEF']._serialized_start=142
   _globals['_TASKDEF']._serialized_end=428
   _globals['_TASKDEFREVISION']._serialized_start=431
-  _globals['_TASKDEFREVISION']._serialized_end=624
+  _globals['_TASKDEFREVISION']._serialized_end=647
 # @@protoc_insertion_point(module_scope)

@@ -178,7 +178,7 @@ class TaskNodeReference(_message.Message):
     def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
 class LHTaskError(_message.Message):
-    __slots__ = ("type", "message", "classes", "text", "origins", "attributes", "causes", "is_too_large")
+    __slots__ = ("type", "message", "classes", "text", "origins", "attributes", "causes", "is_too_large", "is_result_lost")
     TYPE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CLASSES_FIELD_NUMBER: _ClassVar[int]
@@ -187,6 +187,7 @@ class LHTaskError(_message.Message):
     ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
     CAUSES_FIELD_NUMBER: _ClassVar[int]
     IS_TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
+    IS_RESULT_LOST_FIELD_NUMBER: _ClassVar[int]
     type: _enums_pb2.LHErrorType
     message: str
     classes: _containers.RepeatedScalarFieldContainer[str]
@@ -195,7 +196,8 @@ class LHTaskError(_message.Message):
     attributes: str
     causes: _containers.RepeatedCompositeFieldContainer[ReportedCause]
     is_too_large: bool
-    def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., attributes: _Optional[str] = ..., causes: _Optional[_Iterable[_Union[ReportedCause, _Mapping]]] = ..., is_too_large: _Optional[bool] = ...) -> None: ...
+    is_result_lost: bool
+    def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., attributes: _Optional[str] = ..., causes: _Optional[_Iterable[_Union[ReportedCause, _Mapping]]] = ..., is_too_large: _Optional[bool] = ..., is_result_lost: _Optional[bool] = ...) -> None: ...
 
 class ReportedCause(_message.Message):
     __slots__ = ("classes", "origins", "text", "attributes", "name", "content")

@@ -50,6 +50,7 @@ export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FA
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
 export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH" | "LIMIT" | "SEND";
 export type StructDefCompatibilityType = "NO_SCHEMA_UPDATES" | "FULLY_COMPATIBLE_SCHEMA_UPDATES";
+export type TaskNodeRun_Doubt = "NONE" | "LOST" | "NEW_MEMBERS";
 export type TaskStatus = "TASK_SCHEDULED" | "TASK_RUNNING" | "TASK_SUCCESS" | "TASK_FAILED" | "TASK_TIMEOUT" | "TASK_OUTPUT_SERDE_ERROR" | "TASK_INPUT_VAR_SUB_ERROR" | "TASK_EXCEPTION" | "TASK_PENDING";
 export type ThreadType = "ENTRYPOINT" | "CHILD" | "INTERRUPT" | "FAILURE_HANDLER";
 export type UTActionTrigger_UTHook = "ON_ARRIVAL" | "ON_TASK_ASSIGNED";
@@ -1323,6 +1324,7 @@ export interface LHTaskError {
   attributes?: string;
   causes?: ReportedCause[];
   isTooLarge?: boolean;
+  isResultLost?: boolean;
 }
 
 export interface LHTaskException {
@@ -2259,6 +2261,7 @@ export interface PutTaskDefRequest {
   followsRevision?: number;
   isForced?: boolean;
   beginsStoredResult?: boolean;
+  addsMembers?: boolean;
 }
 
 export interface PutTenantRequest {
@@ -3340,6 +3343,12 @@ export interface SubscriptionSummary {
   hasGap?: boolean;
 }
 
+export interface SupplyResultRequest {
+  taskRunId?: TaskRunId;
+  result?: VariableValue;
+  reason?: string;
+}
+
 export interface SurvivingReplica {
   node?: string;
   directory?: string;
@@ -3465,6 +3474,7 @@ export interface TaskDefRevision {
   signature?: string;
   isForced?: boolean;
   beginsStoredResult?: boolean;
+  addsMembers?: boolean;
 }
 
 export interface TaskMetrics {
@@ -3501,6 +3511,7 @@ export interface TaskNodeReference {
 
 export interface TaskNodeRun {
   taskRunId?: TaskRunId;
+  doubt?: TaskNodeRun_Doubt;
 }
 
 export interface TaskQueue {
@@ -4657,6 +4668,7 @@ export interface Methods {
   "konik.v1.Runs/TerminateWfRun": [TerminateWfRunRequest, Record<string, never>];
   "konik.v1.Runs/FailWfRun": [FailWfRunRequest, Record<string, never>];
   "konik.v1.Runs/RetryCompensations": [RetryCompensationsRequest, Record<string, never>];
+  "konik.v1.Runs/SupplyResult": [SupplyResultRequest, Record<string, never>];
   "konik.v1.Runs/EraseWfRun": [EraseWfRunRequest, Erasure];
   "konik.v1.Runs/ResolveIncident": [ResolveIncidentRequest, BulkJob];
   "konik.v1.Runs/ControlWfRuns": [ControlWfRunsRequest, StartedBulkJobs];
@@ -4781,6 +4793,7 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Runs/TerminateWfRun",
   "konik.v1.Runs/FailWfRun",
   "konik.v1.Runs/RetryCompensations",
+  "konik.v1.Runs/SupplyResult",
   "konik.v1.Runs/EraseWfRun",
   "konik.v1.Runs/ResolveIncident",
   "konik.v1.Runs/ControlWfRuns",

@@ -237,7 +237,7 @@ def _with_attempt_id(report: ReportTaskRun, attempt: ScheduledTask | ReportTaskR
 def _success(task: Runnable, result: object, scheduled: ScheduledTask) -> ReportTaskRun:
     if inspect.iscoroutine(result):
         result.close()
-        raise ValueConversionError(f"{task.name} returned a coroutine that is never awaited; write `async def`")
+        raise SkippedWork(f"{task.name} returned a coroutine that is never awaited; write `async def`")
     declared = task.returns
     if scheduled.wants_plain_result and marking_of(declared) is Marking.STORED:
         declared = without_stored(declared)
@@ -269,6 +269,7 @@ async def _failure(
             log.info("%s (%s) was cancelled by its workflow", task.name, context.idempotency_key)
             return reports.failure(stage, CANCELLED)
         is_hidden = _is_secret(task, context, error)
+        has_returned = stage is RESULT and not isinstance(error, SkippedWork | ValueAccessError)
         if isinstance(error, RetryAfter) and stage is FUNCTION:
             report = reports.raised(error, is_sealed=is_hidden)
             if context.is_cancelled or not failure_log.is_final(scheduled, report, elapsed_s):
@@ -308,6 +309,8 @@ async def _failure(
             report.error.is_too_large = True
         else:
             report = _unconvertible(task, stage, message) if is_hidden else reports.failure(stage, message)
+        if has_returned:
+            report.error.is_result_lost = True
         if is_hidden:
             error = stand_ins.stand_in(error)
             error.add_note(f"The text is sealed. With the key, `konik show {context.wf_run_id}` prints it.")

@@ -5,10 +5,11 @@ under its key, and a member of a union without a tag. It keeps its meaning if th
 name behind it.
 
 A new worker must read every argument that an old run can send, and an old run must read every result that it can
-return. The opposite is not needed, because the cluster gives the calls of a new signature only to new workers.
+return. The opposite is not needed, because the cluster gives the calls of a new signature only to new workers. A result
+may gain members of enums and unions, because the cluster holds a run that gets one.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
@@ -61,6 +62,8 @@ class Problem(NamedTuple):
     """The reader would get another value without an error."""
     is_guess: bool = False
     """The change would be compatible as two changes, but it looks like one that is not."""
+    is_new_member: bool = False
+    """The reader lacks a member of an enum or a union, and would not take it for another one."""
 
 
 class _Wording(NamedTuple):
@@ -94,6 +97,7 @@ OF_DECLARATION: Final = _Wording(
 # The types themselves do not fit. The nearest enclosing field or parameter gives these their texts.
 _MISFIT: Final = Problem("")
 _SILENT_MISFIT: Final = Problem("", is_silent=True)
+_NEW_MEMBER: Final = Problem("", is_new_member=True)
 
 
 def problems(old: Signature, new: Signature, *, is_previous: bool = True) -> list[Problem]:
@@ -127,6 +131,11 @@ def _as_called(called: Type, new: Type) -> Type:
     if called == UNKNOWN or any(isinstance(member, Marked) for member in members_of(called)):
         return new
     return marked.content if marked is new else UnionOf((*members_of(marked.content), "none"))
+
+
+def unless_held(found: Iterable[Problem]) -> list[Problem]:
+    """Leaves out the new members in a task's result, at which a cluster of version 9 holds the run."""
+    return [each for each in found if not each.is_new_member]
 
 
 def fits(old: Signature, new: Signature) -> bool:
@@ -165,7 +174,7 @@ def _argument_problems(old: Signature, new: Signature, by_meaning: bool = True) 
 def _result_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
     if old.result == "none":  # A run ignores such a result.
         return []
-    comparison = _Comparison(new.classes, old.classes, is_reader_new=False, by_meaning=by_meaning)
+    comparison = _Comparison(new.classes, old.classes, is_reader_new=False, by_meaning=by_meaning, is_result=True)
     return comparison.problems(new.result, old.result, "the result")
 
 
@@ -191,9 +200,12 @@ class _Comparison:
     by_meaning: bool = True
     """Without it, it suffices that the reader accepts the documents."""
     wording: _Wording = _OF_CHANGE
+    is_result: bool = False
+    """Whether the values are a task's results. Only their problems have `is_new_member`."""
 
     def __post_init__(self) -> None:
         self._overlaps = Overlaps(self.writer, self.reader)
+        self._new_member = _NEW_MEMBER if self.is_result else _MISFIT
         self._classes: dict[tuple[str, str | None], list[Problem]] = {}
 
     def _in_order(self, written: Any, read: Any) -> tuple[Any, Any]:
@@ -210,7 +222,8 @@ class _Comparison:
         effect = self.wording.refused if self.is_reader_new else self.wording.unreadable
         effect = "so a value would be misread as another value without an error" if _SILENT_MISFIT in found else effect
         text = self.wording.retyped.format(place=place, old=old, new=new, effect=effect)
-        return [*named, Problem(text, _SILENT_MISFIT in found)]
+        is_new_member = all(each.is_new_member for each in found if not each.text)
+        return [*named, Problem(text, _SILENT_MISFIT in found, is_new_member=is_new_member)]
 
     def _compare(self, written: Type, read: Type) -> list[Problem]:
         match written, read:
@@ -250,7 +263,8 @@ class _Comparison:
         is_encoded = _is_encoded(written) or _is_encoded(read)
         match written, read:
             case OneOf(_, values), OneOf(_, allowed) if not is_encoded:
-                return _unless(set(map(repr, values)) <= set(map(repr, allowed)))
+                given, wanted = set(map(repr, values)), set(map(repr, allowed))
+                return [self._new_member] if given > wanted else _unless(given <= wanted)
             case OneOf(_, values), "str" | "int" | "bool" if not is_encoded:
                 return _unless(all(type(value).__name__ == read for value in values))
             case _ if written == read or (written, read) == ("int", "float"):
@@ -355,14 +369,21 @@ class _Comparison:
         if meant is None or _MISFIT in found[meant]:
             own = [_MISFIT] if meant is None else found[meant]
             own = own + [_SILENT_MISFIT for each in found.values() if _SILENT_MISFIT in each]
+            if self.is_result and _count(given) > _count(wanted) > 1 and (not name or name not in names):
+                return self._takers(written, wanted) or [_NEW_MEMBER]
             others = (each for at, each in enumerate(wanted) if at not in found)
-            return own + [_taken(written, each) for each in others if self._overlaps.exists(written, each)]
+            return own + self._takers(written, others)
+        if any(each.is_new_member for each in found[meant]):  # The reader then tries the other members.
+            return found[meant] + self._takers(written, (each for at, each in enumerate(wanted) if at != meant))
         is_same = _are_same(Described.within(written, self.writer), Described.within(wanted[meant], self.reader))
         rivals = self._overlaps.rivals(written, wanted, meant, is_same or isinstance(written, OneOf))
         # A union that was ambiguous before has caused a warning, and is no worse now.
         known = Overlaps(self.writer, self.writer).rivals(written, given, index, is_exact=True)
         # A program's types describe no marked or converted member. The task's own signature is judged for those.
         return found[meant] + [_taken(written, each) for each in rivals if each not in (*known, UNKNOWN)]
+
+    def _takers(self, written: Type, members: Iterable[Type]) -> list[Problem]:
+        return [_taken(written, each) for each in members if self._overlaps.exists(written, each)]
 
     # Enums
 
@@ -373,8 +394,10 @@ class _Comparison:
             if any(written.names.get(other) == text for other in found) and read.names.get(name, text) == text:
                 continue
             is_renamed = name not in read.names and not any(other in written.names for other in found)
-            if not found:
-                yield from _unless(read.has_hook and name not in read.names)
+            if not found and name in read.names:
+                yield _MISFIT
+            elif not found:
+                yield from [] if read.has_hook else [self._new_member]
             elif not is_renamed:
                 yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; keep each member's value", True)
             elif not (written.is_textual and read.is_textual):
@@ -408,7 +431,7 @@ class _Comparison:
             elif self.is_reader_new:
                 yield Problem(self.wording.old_subclass.format(tag))
             else:
-                yield Problem(self.wording.new_subclass.format(tag))
+                yield Problem(self.wording.new_subclass.format(tag), is_new_member=self.is_result)
 
     def _field_problems(self, name: str, written: Record, read: Record) -> Iterator[Problem]:
         is_positional = written.form == read.form == "array"
@@ -491,6 +514,10 @@ def _single_values(type: Type) -> list[Type]:
     if isinstance(type, OneOf) and type.members is None:
         return [OneOf(type.name, [value]) for value in type.values]
     return [type]
+
+
+def _count(members: Sequence[Type]) -> int:
+    return sum(len(_single_values(each)) for each in members)
 
 
 def _class_name(type: Type, classes: Classes) -> str | None:

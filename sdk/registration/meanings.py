@@ -26,7 +26,7 @@ from konik.sdk.errors import InvalidArgument, NotFound
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import specs
-from konik.sdk.registration.compatibility import Problem, as_served, backward, call_problems, forward
+from konik.sdk.registration.compatibility import Problem, as_served, backward, call_problems, forward, unless_held
 from konik.sdk.registration.contracts import Contract, called_signatures, child_calls
 from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature
@@ -301,7 +301,7 @@ def _place(key: Key) -> str:
 
 
 def _call_problems(called: Signature, new: Signature) -> list[Problem]:
-    return call_problems(called, as_served(called, new))
+    return unless_held(call_problems(called, as_served(called, new)))
 
 
 def _both_ways(old: Described, new: Described, place: str) -> list[Problem]:

@@ -132,6 +132,7 @@ async def register_task(
             raise change.error()
         request.follows_revision, request.is_forced = latest, bool(change.problems)
         request.begins_stored_result = _begins_stored_result(stored, signature)
+        request.adds_members = _adds_members(stored, signature)
         request.signature = replace(signature, is_forced=request.is_forced).text()
 
 
@@ -139,6 +140,12 @@ def _begins_stored_result(stored: TaskDef, signature: Signature) -> bool:
     if not (text := _revisions(stored)[-1].signature):
         return False
     return compatibility.as_served(Signature.parse(text), signature).result != signature.result
+
+
+def _adds_members(stored: TaskDef, signature: Signature) -> bool:
+    earlier = (Signature.parse(each.signature) for each in stored.revisions if each.signature)
+    found = (each for old in earlier for each in compatibility.problems(old, compatibility.as_served(old, signature)))
+    return any(each.is_new_member for each in found)
 
 
 async def register_unless_stored(client: MetadataClient, task: Task[Any]) -> int:
@@ -255,6 +262,8 @@ async def _change(client: ApiClient, task: Task[Any], signature: Signature, stor
         if served != signature and await is_upgrading(client):  # Its nodes would not ask for a plain result.
             served = signature
         found = compatibility.problems(old, served, is_previous=revision is revisions[-1]) if old else []
+        if any(each.is_new_member for each in found) and not await is_upgrading(client):
+            found = compatibility.unless_held(found)
         on_the_wire = list(map(Problem, _type_problems(task, signature, served, revision)))
         fits = not on_the_wire and not (old and found and not compatibility.fits(old, served))
         problems = found or on_the_wire if not problems or not fits else problems

@@ -15,6 +15,7 @@ LARGE_REQUEST_BYTES_MAX: Final = 10 << 20
 _DEFAULT_BYTES_MAX: Final = 2 << 20
 _WITH_LARGE_VALUES: Final = """
     RunWfRequest RunWfsRequest ScheduleWfRequest EditScheduleRequest RepairWfRunRequest CompleteTaskRequest
+    SupplyResultRequest
     ConvertInputsRequest ConvertCallRequest ConvertReportRequest
 """.split()
 _BYTES_MAX: Final = dict.fromkeys(_WITH_LARGE_VALUES, LARGE_REQUEST_BYTES_MAX) | {

@@ -20,8 +20,10 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef
-from konik.api.pb.runs_pb2 import CompleteTaskRequest, RenewLeaseRequest, RenewLeaseResponse
-from konik.api.pb.security_pb2 import ACL_TASK, RUN
+from konik.api.pb.node_run_pb2 import FailureHold
+from konik.api.pb.run_actions_pb2 import RunAction
+from konik.api.pb.runs_pb2 import CompleteTaskRequest, RenewLeaseRequest, RenewLeaseResponse, SupplyResultRequest
+from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, REPAIR, RUN
 from konik.api.pb.task_requests_pb2 import (
     PutCheckpointRequest,
     PutCheckpointResponse,
@@ -33,8 +35,10 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
-from konik.statemachine.runs import entrances, final_values, ownership, wf_runs
+from konik.statemachine.runs import entrances, final_values, ownership, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.incidents import steps
+from konik.statemachine.runs.node_type import at_node
 from konik.statemachine.runs.tasks import (
     attempts,
     closures,
@@ -88,16 +92,23 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
     if not task.is_running(request.attempt_number):
         if status == TASK_SUCCESS and supervision.takes_late_success(task, request.attempt_number):
             completion.take_over(task, has_token=False)
-            supervision.supersede(task, _record(task, request, status))
+            supervision.supersede(task, _unless_lost(task, _record(task, request, status)))
         return Empty()
     if status == TASK_TIMEOUT and task.attempt.worker and task.awaits_completion:
         return Empty()  # The worker only confirms that it does not have the attempt.
     if task.has_postponed_end:
         attempts.end_postponed(task)
     else:
-        status = _record(task, request, status)
+        status = _unless_lost(task, _record(task, request, status))
         attempts.end(task, status, reported_end_ms(context, request), _back_off(task, request, status))
     return Empty()
+
+
+def _unless_lost(task: Task, status: TaskStatus) -> TaskStatus:
+    """A call whose result is lost has done its work. Its step finds out whether the code needs the result."""
+    if status != TASK_OUTPUT_SERDE_ERROR or not task.attempt.error.is_result_lost:
+        return status
+    return TASK_SUCCESS if (plan := task.plan) is not None and plan.outlasts_lost_results else status
 
 
 @command("CompleteTask", CompleteTaskRequest, (ACL_TASK, RUN), "report.task_run_id", since=version.TASK_TOKENS)
@@ -116,8 +127,7 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
         completion.keep_late_failure(task, report)
         return Empty()
     completion.take_over(task)
-    if _record(task, report, status) != status:
-        raise invalid(f"the task {task.task_def} cannot take this result: {task.attempt.error.message}")
+    _record_from_outside(task, report, status)
     run = _reader_of_result(task, status)
     if run is not None and not engine_of(run.plan).takes_result(run, task.node_run_id, task.attempt.output):
         # The reason could quote a masked value.
@@ -126,10 +136,41 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
             "Pass task= to see why"
         )
     if run is not None and version.STRICT_COMPLETIONS.is_active(context.txn):
-        if wrong := engine_of(run.plan).check_completion(run, task.node_run_id, task.task_def, task.attempt.output):
-            raise wrong_fields(f"the task {task.task_def} cannot take this result", wrong)
+        _require_fit(run, task)
     completion.finish(task, status, _back_off(task, report, status))
     return Empty()
+
+
+@command("SupplyResult", SupplyResultRequest, (ACL_WORKFLOW, REPAIR), "task_run_id", since=version.LOST_RESULTS)
+def supply_result(context: Context, request: SupplyResultRequest) -> Empty:
+    """Adds an attempt with the result, and rescues the step.
+
+    Raises NOT_FOUND, INVALID_ARGUMENT or FAILED_PRECONDITION.
+    """
+    run = wf_runs.require(context, request.task_run_id.wf_run_id)
+    if (task := task_runs.find(context, request.task_run_id)) is None:
+        raise not_found("the run has no such call")
+    at = at_node(context, task.node_run_id)
+    if at is None or not steps.is_held(at.node_run) or not task.attempt.error.is_result_lost:
+        raise failed_precondition(f"the run is not held at a lost result of {task.task_def}")
+    completion.add_supplied_attempt(task)
+    _record_from_outside(task, ReportTaskRun(output=request.result), TASK_SUCCESS)
+    _require_fit(run, task)
+    task.save()
+    run_actions.record(run, RunAction.RESCUED, run_actions.by_caller(context, request.reason), "supplied result")
+    engine_of(run.plan).end_hold(run, at.thread.number, FailureHold.RETRIED)
+    return Empty()
+
+
+def _record_from_outside(task: Task, report: ReportTaskRun, status: TaskStatus) -> None:
+    """Raises INVALID_ARGUMENT for a result that cannot be used."""
+    if _record(task, report, status) != status:
+        raise invalid(f"the task {task.task_def} cannot take this result: {task.attempt.error.message}")
+
+
+def _require_fit(run: Run, task: Task) -> None:
+    if wrong := engine_of(run.plan).check_completion(run, task.node_run_id, task.task_def, task.attempt.output):
+        raise wrong_fields(f"the task {task.task_def} cannot take this result", wrong)
 
 
 def _reader_of_result(task: Task, status: TaskStatus) -> Run | None:
@@ -248,7 +289,7 @@ def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatu
     for field in ("log_output", "output", "error", "exception"):
         task.attempt.ClearField(field)
     if is_large:
-        task.attempt.error.is_too_large = True
+        task.attempt.error.is_too_large, task.attempt.error.is_result_lost = True, request.status == TASK_SUCCESS
         sizes = f"a result may have {bytes_max:,} bytes, and an error with the log {limits.VALUE_BYTES_MAX:,}"
         return _unusable(task.attempt, LHErrorType.TASK_ERROR, f"the report is too large: {sizes}. {limits.USE_STORED}")
     message = "RESOURCE_EXHAUSTED: the report is too large to be stored"
@@ -309,6 +350,9 @@ def _check_declared(task: Task, status: TaskStatus, sent: VariableValue, what: s
         return status
     if not (wrong := engine_of(plan).complete_result(task.context, plan, task.task_run, sent)):
         return status
+    if status == TASK_SUCCESS and not plan.is_task and not task.attempt.is_completed_from_outside:
+        if revisions.may_get_new_members(task.context, task.task_def, task.task_run.task_def_revision):
+            return status  # The run is held when it reads the result.
     error = task.attempt.error
     error.text = wrong_fields(f"{what} does not fit the task's declaration", wrong).message
     error.classes[:] = ["TypeError"]

@@ -16,7 +16,7 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.descriptor_pb2 import DescriptorProto
 from google.protobuf.message import DecodeError, Message
 
-from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING
+from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX, USE_STORED, WF_RUN_ID_CHARACTERS_MAX
@@ -98,6 +98,7 @@ _FIELDS_BY_LIMIT: Final = {
         StopWfRunRequest.reason ResumeWfRunRequest.reason RescueThreadRunRequest.reason FailWfRunRequest.reason
         RetryCompensationsRequest.reason RepairWfRunRequest.reason MigrateWfRunsRequest.reason
         AssignUserTaskRunRequest.reason CancelUserTaskRunRequest.reason CreateBulkJobRequest.reason
+        SupplyResultRequest.reason
         ApplyWorkflowMigrationPlanRequest.reason ApplyWorkflowMigrationPlanRequest.caller MigrateWfSpecRequest.reason
         SwitchRule.reason SwitchRule.caller ServerACL.user_groups[]
         GetStartFormRequest.key SendOwnRequestRequest.name
@@ -296,6 +297,7 @@ TOTALS: Final[Mapping[str, Totals]] = {
     "ScheduleWfRequest": _WITH_LARGE_VALUES,
     "EditScheduleRequest": _WITH_LARGE_VALUES,
     "CompleteTaskRequest": _WITH_LARGE_VALUES,
+    "SupplyResultRequest": _WITH_LARGE_VALUES,
     "ConvertInputsRequest": _WITH_LARGE_VALUES,
     "ConvertCallRequest": _WITH_LARGE_VALUES,
     "ConvertReportRequest": _WITH_LARGE_VALUES,
@@ -359,8 +361,8 @@ def _without_result(raw: bytes, reason: str) -> bytes:
     for field in ("output", "error", "exception", "log_output"):
         report.ClearField(field)
     if report.status not in (TASK_RUNNING, TASK_PENDING):
+        report.error.is_too_large, report.error.is_result_lost = True, report.status == TASK_SUCCESS
         report.status, report.error.type = TASK_OUTPUT_SERDE_ERROR, TASK_ERROR
-        report.error.is_too_large = True
         message = f"RESOURCE_EXHAUSTED: the report is too large to be stored: {reason}"
         report.error.message = report.log_output.str = message
     return bytes(report.SerializeToString())

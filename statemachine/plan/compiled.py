@@ -217,6 +217,12 @@ class Plan:
         """Whether an input, the arguments of a call or a result may have `limits.LARGE_VALUE_BYTES_MAX`."""
         return self.capacity is not SMALL
 
+    @property
+    def outlasts_lost_results(self) -> bool:
+        """Whether a call succeeds although its result cannot be sent. Any client may read the result of a job."""
+        is_workflow = bool(self.spec.module) and not self.is_task
+        return is_workflow and version.LOST_RESULTS.is_in(self.programs.module.definitions.language)
+
     @cached_property
     def guards_keys(self) -> bool:
         """Whether its waits guard their keys against doubled events, and its sends can be refused for that."""

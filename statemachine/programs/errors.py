@@ -8,6 +8,7 @@ _PARENTS: Final = {
     "Exception": ("BaseException",),
     "Unsupported": ("BaseException",),
     "LimitExceeded": ("BaseException",),
+    "UnreadableResult": ("BaseException",),
     "ArithmeticError": ("Exception",),
     "AssertionError": ("Exception",),
     "AttributeError": ("Exception",),

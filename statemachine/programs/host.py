@@ -2,7 +2,7 @@
 
 from typing import Protocol
 
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, TaskNodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 
@@ -37,6 +37,9 @@ class Host(Storage, Protocol):
 
     def is_result(self, thread: int) -> bool:
         """Returns whether that output is the result of a task or child workflow, and not a value from a client."""
+
+    def doubt(self, thread: int) -> TaskNodeRun.Doubt:
+        """Returns what the program must expect of that result."""
 
     def task_guid(self, thread: int) -> str:
         """Returns the guid of the task that the thread has just left, or an empty string."""

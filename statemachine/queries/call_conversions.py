@@ -18,7 +18,7 @@ from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.programs import exchanges
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.json_schema import Schemas, has_keyword
-from konik.api.programs.notes import BLANK, DECLARED_SIGNATURE, Note
+from konik.api.programs.notes import BLANK, DECLARED_SIGNATURE, OUTPUT, Note
 from konik.api.programs.tree import Json
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
@@ -60,7 +60,8 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
         declared, (described, note), target = ANY_TYPE, _content_type(plan, request.failure), report.exception.content
         report.exception.name, report.exception.masked = request.failure, _is_masked(plan, described, note)
     else:
-        declared, (described, note), target = _declared_result(reader, call), _result_type(plan, name), report.output
+        declared, target = _declared_result(reader, call), report.output
+        described, note = _result_type(reader, plan, call)
     with reader.as_context() as context:
         is_large = plan is not None and plan.has_large_values and not request.failure
         conversion = Conversion(context, plan, limits.LARGE_VALUE_BYTES_MAX if is_large else limits.VALUE_BYTES_MAX)
@@ -127,9 +128,19 @@ def _declared_result(reader: Reader, call: TaskRun) -> TypeDefinition:
     return (signatures and signatures.of(call.task_def_revision).result) or ANY_TYPE
 
 
-def _result_type(plan: Plan | None, task: str) -> tuple[Json, Note]:
-    declared = None if plan is None else plan.programs.typed.declared_result(task)
-    return (UNKNOWN, BLANK) if declared is None else (declared.task.result, declared.task.note)
+def _result_type(reader: Reader, plan: Plan | None, call: TaskRun) -> tuple[Json, Note]:
+    """An operator supplies a lost result of a Python function, in the type that the step after it reads."""
+    if plan is None:
+        return UNKNOWN, BLANK
+    task = call.task_def_id.name
+    if (declared := plan.programs.typed.declared_result(task)) is not None:
+        return declared.task.result, declared.task.note
+    if not call.attempts[-1].error.is_result_lost:
+        return UNKNOWN, BLANK
+    step = reader.load(tables.NODE_RUNS, tables.node_run_key(reader.tenant, call.source.task_node.node_run_id))
+    if step is None or step.wf_spec_id != plan.spec.id:
+        return UNKNOWN, BLANK
+    return plan.programs.output_type(step.thread_spec_name, step.node_name), plan.programs.notes.on_value(OUTPUT, task)
 
 
 def _content_type(plan: Plan | None, failure: str) -> tuple[Json, Note]:

@@ -18,7 +18,7 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
 from konik.api.pb.repairs_pb2 import RepairWfRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
-from konik.api.pb.runs_pb2 import CompleteTaskRequest, PutRequestRequest
+from konik.api.pb.runs_pb2 import CompleteTaskRequest, PutRequestRequest, SupplyResultRequest
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
@@ -87,6 +87,8 @@ def of_request(reader: Reader, request: Message) -> Entrance | None:
             return of_call(call, [request.value])._replace(workflows=[])  # Only the task itself reads it.
         case CompleteTaskRequest() if (call := _call(reader, request.report.task_run_id)) is not None:
             return of_call(call, [request.report.output, request.report.exception.content])
+        case SupplyResultRequest() if (call := _call(reader, request.task_run_id)) is not None:
+            return of_call(call, [request.result])
     return None
 
 

@@ -14,6 +14,7 @@ from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.statemachine import limits, version
 from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.errors import BUILT_IN_ERRORS
 from konik.statemachine.programs.operations.exception_attributes import ALL_LOST
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage.transaction import Readable
@@ -57,6 +58,7 @@ REWOUND: Final = "%Rewound"
 CHILD_NOT_STARTED: Final = "ChildNotStarted"
 
 _TIMEOUT: Final = ("TimeoutError", "OSError")
+_UNREADABLE_RESULT: Final = BUILT_IN_ERRORS["UnreadableResult"]
 
 
 class NodeFailed(EvaluationError):
@@ -225,6 +227,16 @@ def is_limit(failure: Failure) -> bool:
 def limit_exceeded(text: str, name: str = "VAR_ERROR") -> Failure:
     """The default name blames the workflow's own code, so a rescue could not repeat a step."""
     return _make(name, f"LimitExceeded: {text}", (LIMIT_EXCEEDED, "BaseException"), text)
+
+
+def is_unreadable_result(failure: Failure) -> bool:
+    return tuple(failure.classes) == _UNREADABLE_RESULT
+
+
+def lost_result(task: str, reason: str) -> Failure:
+    """Its name blames the step, so that a rescue repeats the call."""
+    text = f"the task {task} has done its work, but its result is lost: {reason}"
+    return _make("VAR_MUTATION_ERROR", f"{_UNREADABLE_RESULT[0]}: {text}", _UNREADABLE_RESULT, text)
 
 
 def value_error(text: str) -> Failure:

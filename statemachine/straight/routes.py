@@ -28,6 +28,8 @@ class CallRoute:
         assert plan is not None, "the WfSpec of a TaskRun is gone"
         if signatures is None:
             raise Declined("deleted definition")
+        if signatures.may_get_new_members(revision):
+            raise Declined("new members")
         self.plan, self.task, self.queue, self.signature = plan, task, queue, signatures.of(revision)
         self.wants_plain_result = signatures.wants_plain_result(revision)
         self.declared_result = plan.programs.typed.declared_result(task)

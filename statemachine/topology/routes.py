@@ -138,7 +138,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(slots.of_wf_run, "id.wf_run_id"): "AnswerOwnForm",
     _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
     _by(slots.of_wf_run, "task_run_id.wf_run_id"): """
-        ReportTask PutCheckpoint AwaitTaskPermit RenewLease ConvertCall ConvertReport ListCallFiles
+        ReportTask PutCheckpoint AwaitTaskPermit RenewLease ConvertCall ConvertReport ListCallFiles SupplyResult
     """,
     _by(slots.of_wf_run, "id.task_run_id.wf_run_id"): "AcquireTaskPermit ReleaseTaskPermit",
     _by(slots.of_wf_run, "report.task_run_id.wf_run_id"): "CompleteTask",

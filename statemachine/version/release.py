@@ -259,9 +259,10 @@ _ADDED_IN_9: Final = {
     "DeliverWebhookRequest": "excerpt",
     "WebhookExcerpt": "body_bytes selection lacks_content",
     "VariableValue": "omitted_bytes",
-    "LHTaskError": "is_too_large",
+    "LHTaskError": "is_too_large is_result_lost",
     "Ticket": "reads_large_calls",
-    "PutTaskDefRequest": "begins_stored_result",
+    "SupplyResultRequest": "task_run_id result reason",
+    "PutTaskDefRequest": "begins_stored_result adds_members",
 }
 
 FIELDS: Final[Mapping[str, int]] = frozendict(

@@ -170,6 +170,16 @@ def _inviting() -> None:
     ask(Reason, guest="ada@example.com", notify=_mail)
 
 
+@task(name="count")
+def _count() -> int:
+    return 1
+
+
+@workflow(name="counting")
+def _counting() -> int:
+    return _count()
+
+
 @cache
 def world():
     """Returns the cluster, and a list of methods with requests. Do not change either."""
@@ -200,6 +210,7 @@ def world():
     for name in ("holding", "undoing"):
         cluster.start(name, name)
         cluster.fail_task("work")
+    lost = _lost_result(cluster)
     for id, name in [("python-run", "python"), ("run", "wf"), ("form", "forms"), ("waiter", "waiting")]:
         cluster.start(id, name)
     polled = [cluster.poll("work") for _ in range(2)]
@@ -275,6 +286,7 @@ def world():
             {"report": {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}, "signature": polled[1].signature},
         ),
         ("PutCheckpoint", {"task_run_id": tasks[1]}),
+        ("SupplyResult", {"task_run_id": lost, "result": {"int": 1}}),
         ("RenewLease", {"task_run_id": tasks[1]}),
         ("ConvertCall", {"task_run_id": tasks[1]}),
         ("ConvertReport", {"task_run_id": tasks[1], "name": "work"}),
@@ -344,6 +356,16 @@ def world():
     made += [("PutWfSpec", spec) for spec in (*_builder_specs(), _python_spec())]
     made += [(name, _plain_query(method)) for name, method in METHODS.items() if method.kind is MethodKind.QUERY]
     return cluster, made
+
+
+def _lost_result(cluster):
+    """Returns the id of a call at which a run is held."""
+    run_blocking(register_workflows(EngineClient(cluster), [_counting.compiled], is_deploy=True))
+    cluster.start("counting", "counting")
+    id = cluster.poll(_count.name).task_run_id
+    lost = {"status": "TASK_OUTPUT_SERDE_ERROR", "error": {"is_result_lost": True}}
+    cluster.call("ReportTask", request("ReportTask", task_run_id=id, **lost))
+    return id
 
 
 def _requester_examples(cluster):

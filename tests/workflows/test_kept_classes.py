@@ -233,7 +233,8 @@ def test_another_class_is_refused_when_it_is_sent():
     ):
         with pytest.raises(ValueConversionError, match="class Color would arrive as plain JSON"):
             send()
-    assert "at ['color'], a value of class Color would arrive as plain JSON" in outcome_of(cluster.start(paint))
+    assert cluster.start(paint).is_held
+    assert "at ['color'], a value of class Color would arrive as plain JSON" in cluster.incidents()[0].error
     assert outcome_of(cluster.start(relay, True)).startswith("TypeError: a value of class Box would arrive")
     assert cluster.start(relay, False).status == "COMPLETED"
 

@@ -76,10 +76,10 @@ def measures(count: int) -> int:
     return measure("x" * count)
 
 
-def limit_of(run):
+def limit_of(run, kind="LimitExceeded"):
     """Returns the text of the limit at which the run has stopped."""
     [failure] = [each for step in run._node_runs() for each in step.failures]
-    assert "LimitExceeded" in failure.classes
+    assert kind in failure.classes
     return failure.text
 
 
@@ -151,7 +151,7 @@ def test_plain_json_has_the_same_limits():
 
 
 @pytest.mark.parametrize("count", [8_400_000, 11_000_000])
-def test_a_result_beyond_the_limit_is_a_limit_whichever_worker_sends_it(count):
+def test_a_result_beyond_the_limit_holds_its_reader_whichever_worker_sends_it(count):
     cluster = Cluster()
     run_blocking(cluster.client().put_task_def(repeat.definition()))
 
@@ -169,8 +169,8 @@ def test_a_result_beyond_the_limit_is_a_limit_whichever_worker_sends_it(count):
     run = cluster.run(flow, cluster.sync_client().start(flow).id)
     cluster.engine.report(cluster.engine.poll("repeat"), output=to_value("x" * count))
 
-    assert limit_of(run).endswith(limits.USE_STORED)
-    assert limit_of(Cluster(repeats).start(repeats, count)).endswith(limits.USE_STORED)
+    assert limit_of(run, "UnreadableResult").endswith(limits.USE_STORED)
+    assert limit_of(Cluster(repeats).start(repeats, count), "UnreadableResult").endswith(limits.USE_STORED)
 
 
 def test_the_arguments_of_a_call_count_together():

@@ -15,7 +15,10 @@ from konik.api.pb.run_requests_pb2 import (
     ResumeWfRunRequest,
     StopWfRunRequest,
 )
-from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
+from konik.api.pb.runs_pb2 import AbortWfRunRequest, SupplyResultRequest, TerminateWfRunRequest
+from konik.api.pb.schemas_pb2 import ConvertReportRequest
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.admin.continuous_backup.calls import resume_cluster
 from konik.sdk.cli.arguments import Reason, Yes, confirmed
@@ -24,6 +27,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import printable
 from konik.sdk.cli.requests import id_of, method_for
+from konik.sdk.cli.run_page.history import has_lost_result, read_history
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id, wf_run_id_text
@@ -131,6 +135,10 @@ def rescue(
     compensations: Annotated[
         bool, typer.Option("--compensations", help="Repeat the run's failed compensations instead of a step.")
     ] = False,
+    result: Annotated[
+        str | None,
+        typer.Option(metavar="JSON", help="Continue with this value in place of a lost result, and repeat nothing."),
+    ] = None,
     accept: Accept = None,
     reason: Reason = "",
     server: Server = None,
@@ -146,12 +154,16 @@ def rescue(
         raise UsageError("--accept rescues the whole run, so it takes none of --skip, --thread and --compensations")
     if compensations and (skip or thread):
         raise UsageError("--compensations repeats all that have failed, so it takes neither --skip nor --thread")
+    if result is not None and (skip or compensations or consents):
+        raise UsageError("--result continues after the step, so it takes none of --skip, --compensations and --accept")
     request = RescueThreadRunRequest(
         wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip, reason=reason
     )
 
     async def send(client: Client) -> None:
-        if consents or compensations:
+        if result is not None:
+            await _supply(client, await existing(client, run), thread, result, reason)
+        elif consents or compensations:
             whole = Run[object](client, wf_run_id(run), object)
             await whole.rescue(accept=consents, compensations=compensations, reason=reason)
         else:
@@ -161,6 +173,21 @@ def rescue(
     ask_cluster(server, certificates, send)
     if compensations:
         typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
+
+
+async def _supply(client: Client, run: WfRun, thread: int, json: str, reason: str) -> None:
+    """The cluster converts the JSON for the code that waits for it. Thread 0 stands for any one thread."""
+    held = [each for each in (await read_history(client, run)).node_runs if has_lost_result(each)]
+    steps = [each for each in held if each.id.thread_run_number == thread] or ([] if thread else held)
+    if not steps:
+        raise UsageError(f"{'that thread' if thread else 'the run'} is not held at a lost result")
+    if len(steps) > 1:
+        numbers = ", ".join(str(each.id.thread_run_number) for each in steps)
+        raise UsageError(f"several results are lost. Name one of these threads with --thread: {numbers}")
+    call = await client.call("GetTaskRun", steps[0].task.task_run_id, TaskRun)
+    given = ConvertReportRequest(task_run_id=call.id, name=call.task_def_id.name, json=json)
+    value = (await client.call("ConvertReport", given, ReportTaskRun)).output
+    await client.call("SupplyResult", SupplyResultRequest(task_run_id=call.id, result=value, reason=reason), Empty)
 
 
 def fail(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:

@@ -88,6 +88,13 @@ def is_program(step: NodeRun) -> bool:
     return step.HasField("entrypoint")
 
 
+def has_lost_result(step: NodeRun) -> bool:
+    """Whether the run is held at this call, because its code reads a result that could not be sent."""
+    if not is_held(step) or not step.task.HasField("task_run_id"):
+        return False
+    return step.failures[-1].classes[:1] == ["UnreadableResult"]
+
+
 def is_held(step: NodeRun) -> bool:
     """Whether the run holds the step's failure, and nothing has been decided."""
     return step.HasField("hold") and step.hold.outcome == FailureHold.UNDECIDED

@@ -10,7 +10,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.sdk.cli.output import COLOURS
-from konik.sdk.cli.run_page.history import FAILED, as_written, is_held, is_program
+from konik.sdk.cli.run_page.history import FAILED, as_written, has_lost_result, is_held, is_program
 from konik.sdk.cli.run_page.page import CHILDREN_MAX, WAITS_MAX, Page
 from konik.sdk.cli.run_page.switches import past_switches, pending_switch
 from konik.sdk.cli.run_page.waits import child_form, explanation, last_error
@@ -196,6 +196,7 @@ def _while_held(page: Page, step: NodeRun, id: str) -> list[str]:
         f"It holds this failure until {upcoming(step.hold.until)}{others}. It has not cleaned up yet.",
         *[f"  `konik set {id} NAME=VALUE` corrects an input or a variable, before a rescue."] * bool(page.variables),
         f"  `konik rescue {id}` {rescue}.",
+        *[f"  `konik rescue {id} --result JSON` continues with that result instead."] * has_lost_result(step),
         *[rewind] * (is_program(step) and "TaskFailed" in step.failures[-1].classes),
         *["  `konik deploy FILE --migrate` moves it to fixed code."] * is_code,
         f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",

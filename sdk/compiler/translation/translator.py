@@ -155,6 +155,8 @@ class Context:
     cancellations: tuple[ir.Variable, ...] = ()
     """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
     awaited: ast.expr | None = None
+    unused: ast.expr | None = None
+    """The function in the statement `await function(…)`, whose result nothing reads."""
     raced: tuple[ast.expr, ...] = ()
     """The calls whose results go straight to `first`, which awaits them if they are async."""
     task_arguments: tuple[ast.expr, ...] = ()

@@ -33,7 +33,7 @@ def _added(stored: TaskDef, request: PutTaskDefRequest) -> TaskDefRevision:
     if latest >= limits.TASK_DEF_REVISIONS_MAX:
         raise failed_precondition(f"TaskDef {request.name} has reached {latest} revisions. Give the task a new name")
     added = stored.revisions.add(input_vars=request.input_vars, return_type=request.return_type)
-    added.begins_stored_result = request.begins_stored_result
+    added.begins_stored_result, added.adds_members = request.begins_stored_result, request.adds_members
     return added
 
 

@@ -5,11 +5,12 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from konik.api.pb.node_run_pb2 import TaskNodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.codec.scalars import FieldType
-from konik.statemachine.programs.codec.wire_type import NULLABLE, OPAQUE
+from konik.statemachine.programs.codec.wire_type import NULLABLE, OPAQUE, WireType, attempt
 from konik.statemachine.programs.documents import expect, expect_name
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
 from konik.statemachine.programs.library.attributes import get_attribute
@@ -25,7 +26,8 @@ from konik.statemachine.programs.operations.formatting import (
     format_simply,
     format_value,
 )
-from konik.statemachine.programs.runtime import Code, Frame
+from konik.statemachine.programs.operations.text import to_str
+from konik.statemachine.programs.runtime import Code, Frame, Runtime
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.iteration import items_of
@@ -409,10 +411,22 @@ def _output(linking: Linking, described: Node) -> Code:
             if len(packed.text) > SHORT_MAX:
                 packed.lender = host.task_guid(frame.thread)
             return value
+        if doubt := host.doubt(frame.thread):
+            return _doubted_result(runtime, declared, output, doubt)
         is_unchecked = version.UNCHECKED_ANNOTATIONS.is_in(runtime.language) and host.is_result(frame.thread)
         return declared.decode(output, runtime, OPAQUE if is_unchecked else NULLABLE)
 
     return decode
+
+
+def _doubted_result(runtime: Runtime, declared: WireType, output: VariableValue, doubt: TaskNodeRun.Doubt) -> Value:
+    """It tolerates no misfit, because a new member must not reach an `except` clause or a later call."""
+    if doubt == TaskNodeRun.LOST:
+        raise raised("UnreadableResult", "the task's result is lost, because it could not be sent")
+    if isinstance(value := attempt(runtime, declared.decode_strictly, output, runtime), Raised):
+        reason = to_str(runtime, value.error)
+        raise raised("UnreadableResult", f"the task's result is newer than this code, so migrate the run: {reason}")
+    return value
 
 
 @form("constant")

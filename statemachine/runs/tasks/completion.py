@@ -10,7 +10,7 @@ A result can come while the function still runs under a lock. It is stored at on
 function has left the lock, has returned or has timed out.
 """
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING, TaskStatus
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SUCCESS, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import LateFailure, LHTaskError, PostponedEnd
 from konik.statemachine import limits, version
@@ -91,6 +91,16 @@ def take_over(task: Task, *, has_token: bool = True) -> None:
         if not attempt.HasField("schedule_time"):
             attempt.schedule_time.CopyFrom(attempt.start_time)
     attempt.is_completed_from_outside = has_token
+
+
+def add_supplied_attempt(task: Task) -> None:
+    """Gives a TaskRun that has ended a successful attempt, for an operator's result."""
+    task.add_attempt()
+    task.set_status(TASK_SUCCESS)
+    attempt = task.attempt
+    attempt.is_completed_from_outside = True
+    for time in (attempt.schedule_time, attempt.start_time, attempt.end_time):
+        set_timestamp(time, task.context.now_ms)
 
 
 def finish(task: Task, status: TaskStatus, delay_ms: int | None) -> None:

@@ -56,7 +56,7 @@ class Signature:
 class Signatures:
     """Copies what every call reads of a TaskDef, because each read of a protobuf field makes a new object."""
 
-    __slots__ = ("first", "has_several", "id", "task_def", "_later", "_stored_from")
+    __slots__ = ("first", "has_several", "id", "task_def", "_later", "_stored_from", "_widened_at")
 
     def __init__(self, task_def: TaskDef) -> None:
         self.task_def, self.id = task_def, task_def.id
@@ -65,10 +65,16 @@ class Signatures:
         self._later: dict[int, Signature] = {}
         numbers = (number for number, each in enumerate(task_def.revisions, FIRST) if each.begins_stored_result)
         self._stored_from = max(numbers, default=FIRST)
+        numbers = (number for number, each in enumerate(task_def.revisions, FIRST) if each.adds_members)
+        self._widened_at = max(numbers, default=FIRST)
 
     def wants_plain_result(self, revision: int) -> bool:
         """Whether a later revision has declared the result `Stored`."""
         return (revision or FIRST) < self._stored_from
+
+    def may_get_new_members(self, revision: int) -> bool:
+        """Whether a later revision has given the result a further member of an enum or a union."""
+        return (revision or FIRST) < self._widened_at
 
     def of(self, revision: int) -> Signature:
         """The TaskDef may have been replaced since the call, and lack its revision."""
@@ -93,6 +99,11 @@ def signatures(reader: Reader, name: str) -> Signatures | None:
 def wants_plain_result(reader: Reader, name: str, revision: int) -> bool:
     """Like `Signatures.wants_plain_result`, for the TaskDef with this name."""
     return (known := signatures(reader, name)) is not None and known.wants_plain_result(revision)
+
+
+def may_get_new_members(reader: Reader, name: str, revision: int) -> bool:
+    """Like `Signatures.may_get_new_members`, for the TaskDef with this name."""
+    return (known := signatures(reader, name)) is not None and known.may_get_new_members(revision)
 
 
 def called(task_def: TaskDef, pinned: int, arguments: Sequence[VariableValue]) -> int:

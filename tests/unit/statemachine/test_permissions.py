@@ -57,7 +57,7 @@ WRITERS = {
     "ACL_PRINCIPAL": "PutPrincipal DeletePrincipal",
     "ACL_STRUCT": "PutStructDef DeleteStructDef",
 }
-REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations RepairWfRun MigrateWfRuns PutSwitchRule"}
+REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations SupplyResult RepairWfRun MigrateWfRuns PutSwitchRule"}
 REQUESTERS = {
     "ACL_WORKFLOW": "ListStartForms GetStartForm StartOwnRun ListOwnRuns GetOwnRun SendOwnRequest AnswerOwnForm "
     "CheckOwnUpload"

@@ -21,7 +21,12 @@ def _(node: ast.Pass | ast.Nonlocal, to: Translator) -> None:
 
 @statement.register
 def _(node: ast.Expr, to: Translator) -> None:
-    to.discard(expression(node.value, to))
+    match node.value:
+        case ast.Await(ast.Call(function)):
+            with to.within(unused=function):
+                to.discard(expression(node.value, to))
+        case _:
+            to.discard(expression(node.value, to))
 
 
 # Assignments

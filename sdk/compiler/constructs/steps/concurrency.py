@@ -111,12 +111,21 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     if keywords or not isinstance(catches, Known):
         raise to.refuse(node, "asyncio.gather() takes one keyword, `return_exceptions=True`")
 
+    is_unused = node.func is to.context.unused
+
+    def result_of(call: ast.expr) -> Operand:
+        found = awaited(call, to)
+        if not is_unused:
+            return found
+        to.discard(found)  # Decoding a result that is lost would hold the run.
+        return Known(None)
+
     def outcome(call: ast.expr) -> Operand:
         if not catches.value:
-            return awaited(call, to)
+            return result_of(call)
         result, error = to.temporary(), to.temporary()
         with to.collecting() as body:
-            to.assign(result, to.code(awaited(call, to), call))
+            to.assign(result, to.code(result_of(call), call))
         to.emit(ir.Try(body, [ir.Handler(["Exception"], error, [tree.Assign(to.bind(result, error), error)])]))
         return Computed(result)
 

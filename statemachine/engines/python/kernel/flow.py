@@ -80,8 +80,10 @@ def edges_for_late_undo(plan: Plan, node: NodePlan) -> list[FailureEdge]:
 def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
     """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`.
 
-    Python has no such limits, so a clause for every exception is not meant for one, and does not prevent its hold.
+    Python has no such limits and loses no result, so a clause for every exception does not prevent their holds.
     """
+    if failures.is_unreadable_result(failure):
+        return False
     edges = matching(plan.programs.clauses[thread_spec].around(node), failure)
     if holds_limit(plan, failure):
         return any(failures.LIMIT_EXCEEDED in edge.classes for edge in edges)

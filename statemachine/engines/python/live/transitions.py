@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from konik.api.pb.node_run_pb2 import Continuation, Failure, Switch
+from konik.api.pb.node_run_pb2 import Continuation, Failure, Switch, TaskNodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.steps.kinds import Kind
@@ -47,7 +47,7 @@ def leave(at: At, output: VariableValue | None) -> None:
     if at.plan.kind == Kind.WAIT_FOR_CHILD_WF:
         batches.on_child_result(at)
     waited_ms = _time_before_switch(at) if at.plan.kind == Kind.ENTRYPOINT else 0
-    continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
+    continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms, at.node_run.task.doubt)
     if at.plan.kind == Kind.EXTERNAL_EVENT:
         batches.on_left(at)
 
@@ -164,6 +164,7 @@ def continue_at(
     caught: Failure | None,
     clause: str | None = None,
     waited_ms: int = 0,
+    doubt: TaskNodeRun.Doubt = TaskNodeRun.NONE,
 ) -> bool:
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
@@ -192,6 +193,7 @@ def continue_at(
     while True:
         with evaluator(run, number) as programs:
             programs.host.step_output, programs.host.failure, programs.host.waited_ms = output, caught, waited_ms
+            programs.host.step_doubt = doubt
             node, failure = _session(run, thread, programs, plan, name, clause, heads)
             if clause is not None and failure is None and _has_left(run, thread, clause, node):
                 break
@@ -218,7 +220,7 @@ def continue_at(
             assert target is not None
             migration_plans.change_version(run, target.carryover)
             with evaluator(run, thread.number) as programs:
-                programs.host.step_output, programs.host.failure = output, caught
+                programs.host.step_output, programs.host.failure, programs.host.step_doubt = output, caught, doubt
                 arrive(run, thread, target.node, preamble=target.carryover.preamble)
             return False
         if run.slice is not None and run.slice.is_stopped:

@@ -282,6 +282,7 @@ class Tracer:
         node = flow.failed_step(self.plan, cursor.thread_spec, node, step.node_run)
         cursor.node = node.name
         self.host.has_result, self.host.step = node.traits.has_result, step.node_run
+        self.host.step_doubt = step.node_run.task.doubt
         cursor.state = BEFORE_STEP
         clause = None
         if record.pending is not None and (step.failure is None or flow.gives_way(node)):

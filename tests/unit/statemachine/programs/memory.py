@@ -49,6 +49,9 @@ class MemoryHost:
     def is_result(self, thread):
         return True
 
+    def doubt(self, thread):
+        return 0
+
     def caught(self, thread):
         return self.failure
 

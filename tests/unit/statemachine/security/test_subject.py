@@ -146,7 +146,7 @@ OF_TASK_DEFS: dict[str, dict[str, Any]] = {
     "ReportTask": {"task_run_id": TASK},
     "CompleteTask": {"report": {"task_run_id": TASK}},
     **dict.fromkeys(("RenewLease", "ConvertCall", "ConvertReport", "ListCallFiles"), {"task_run_id": TASK}),
-    "PutCheckpoint": {"task_run_id": TASK},
+    **dict.fromkeys(("PutCheckpoint", "SupplyResult"), {"task_run_id": TASK}),
     "AcquireTaskPermit": {"id": {"task_run_id": TASK}},
     "AwaitTaskPermit": {"task_run_id": TASK},
     "ReleaseTaskPermit": {"id": {"task_run_id": TASK}},

@@ -3,7 +3,7 @@
 from functools import cached_property
 from typing import override
 
-from konik.api.pb.node_run_pb2 import Failure, NodeRun
+from konik.api.pb.node_run_pb2 import Failure, NodeRun, TaskNodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -63,6 +63,9 @@ class ReadOnlyHost:
     def is_result(self, thread: int) -> bool:
         return False
 
+    def doubt(self, thread: int) -> TaskNodeRun.Doubt:
+        return TaskNodeRun.NONE
+
     def caught(self, thread: int) -> Failure | None:
         return None
 
@@ -100,6 +103,8 @@ class RunHost(ReadOnlyHost):
 
     waited_ms = 0
     """See `At.waited_ms`. The wait's arguments are computed as of its original start."""
+    step_doubt = TaskNodeRun.NONE
+    """It belongs to `step_output`."""
     is_volatile = False
     """Whether a program has read the clock or drawn a random value."""
 
@@ -152,6 +157,10 @@ class RunHost(ReadOnlyHost):
     def is_result(self, thread: int) -> bool:
         step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
         return step is not None and traits_of(step).has_result
+
+    @override
+    def doubt(self, thread: int) -> TaskNodeRun.Doubt:
+        return self.step_doubt
 
     @override
     def task_guid(self, thread: int) -> str:

@@ -10,9 +10,10 @@ from konik.api.pb.enums_pb2 import (
     TASK_SUCCESS,
     TASK_TIMEOUT,
 )
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, TaskNodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.exchanges import UNKNOWN
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.control import blocks
 from konik.statemachine.engines.python.live.steps import standalone
@@ -21,7 +22,7 @@ from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.standalone import renew_options
-from konik.statemachine.runs.tasks import attempts, changes, creation
+from konik.statemachine.runs.tasks import attempts, changes, creation, revisions
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
@@ -133,6 +134,7 @@ def task_of(at: At) -> Task:
 def _proceed(at: At) -> bool:
     task = at.work = task_of(at)
     if task.task_run.status == TASK_SUCCESS:
+        _note_doubt(at, task)
         return True
     if task.task_run.status in OPEN or task.task_run.cancelled:
         return False
@@ -141,6 +143,22 @@ def _proceed(at: At) -> bool:
         task.task_run.locks.extend(blocks.locks_of_compensation(at))
         task.save()
     raise NodeFailed(_failure(at, task))
+
+
+def _note_doubt(at: At, task: Task) -> None:
+    """Raises NodeFailed if the code is about to read a lost result. The call can then be repeated like a failed one."""
+    if not task.attempt.error.is_result_lost:
+        if revisions.may_get_new_members(at.run.context, task.task_def, task.task_run.task_def_revision):
+            at.node_run.task.doubt = TaskNodeRun.NEW_MEMBERS
+    elif at.run.plan.programs.output_type(at.thread.thread_spec_name, at.plan.name) == UNKNOWN:
+        at.node_run.task.doubt = TaskNodeRun.LOST
+    else:
+        task.set_status(TASK_OUTPUT_SERDE_ERROR)
+        task.save()
+        failure = failures.lost_result(task.task_def, task.attempt.error.message)
+        if task.task_run.masked:
+            failures.mask(at.run.context.txn, failure)
+        raise NodeFailed(failure)
 
 
 def _failure(at: At, task: Task) -> Failure:
