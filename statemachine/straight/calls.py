@@ -248,6 +248,8 @@ def load(context: Context, id: TaskRunId) -> FirstAttempt:
     run, guid = keys.wf_run_text(id.wf_run_id), id.task_guid
     prefix = keys.wf_run_by_text(context.tenant, run)
     raw = context.txn.get(prefix + keys.PART_TASK_RUN + keys.rare_text(guid))
+    if raw is not None and len(raw) > limits.OBJECT_BYTES_MAX:
+        raise Declined("large value")
     if raw is None or not guards.FIRST_ATTEMPT.fits(raw):
         raise Declined("state of the call")
     task_run = TaskRun.FromString(raw)

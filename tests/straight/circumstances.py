@@ -171,6 +171,14 @@ start("missing_input", variables={})
 start("unknown_input", JOB, variables={"other": {"int": 1}})
 start("large_input", variables={"text": {"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)}})
 start("larger_input", JOB, variables={"text": {"str": "x" * 5 * limits.OBJECT_BYTES_MAX}})
+
+
+@at(UNSTARTED, of=JOB)
+def larger_input_for_a_worker_of_littlehorse(site):
+    site.is_shared = site.is_waiting = False
+    site.edits["RunWf"] = {"variables": {"text": {"str": "x" * 5 * limits.OBJECT_BYTES_MAX}}}
+
+
 start("half_large_input", variables={"text": {"str": "x" * (limits.OBJECT_BYTES_MAX // 2)}})
 
 report("log_output", JOB, log_output={"str": "done"})
