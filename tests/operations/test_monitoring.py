@@ -155,7 +155,7 @@ def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[C
     with SyncClient(cluster.addresses) as own:
         own.subscribe("unread")
         own.deploy(queues_up, divides, asks, pads)
-        own.start(pads, 600_000)
+        own.start(pads, 5_000_000)
         own.start(asks)
         own.start(divides, 0)
         for _ in range(2):

@@ -59,8 +59,8 @@ CALLS = {
     "start-event-id": lambda app, database, more: with_event(app, [], "x" * (4_096 + more)),
 }
 SLOW_CALLS = {
-    "elements": lambda app, database, more: app.start(lists, [0] * 200_000, [0] * 200_000, [0] * (200_000 + more)),
-    "total": lambda app, database, more: app.start(texts, *["x" * (932_000 + 100 * more)] * 9),
+    "elements": lambda app, database, more: app.start(lists, [0] * 800_000, [0] * 800_000, [0] * (900_000 + more)),
+    "total": lambda app, database, more: app.start(texts, *["x" * (1_165_000 + 100 * more)] * 9),
 }
 
 
