@@ -26,6 +26,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks import masks, redundant_validations, sent_values, unsupported_operations
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
+from konik.sdk.compiler.codegen import unread_values
 from konik.sdk.compiler.codegen.assembler import Assembler
 from konik.sdk.compiler.codegen.constant_listing import constant_lines, constants_read
 from konik.sdk.compiler.codegen.factory_digests import factory_digests
@@ -182,7 +183,7 @@ def compile_source(
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
-    constants = constant_lines([source, *found.sources], request, found)
+    constants = constant_lines([source, *found.sources], request, found, to.module.read_parts)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.
     module = _with(request.module, {EXCEPTIONS: _exceptions(to), LOCALS: _locals(to)})
@@ -264,8 +265,10 @@ def _with_identities(source: Source, translate: Callable[..., Translator]) -> Tr
         with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
             identities = Identities(to := translate(changing=changed))
         identities.warn_of_changes(source)
-    if identities.is_noticed() or changed:
-        identities.share()
+    is_noticed = identities.is_noticed()
+    unread_values.remove(to)
+    if is_noticed or changed:
+        Identities(to).share()  # Its keys are digests, which must not cover a removed value.
     return to
 
 

@@ -36,9 +36,10 @@ def versions(tmp_path):
         ("RATES = {71, 1}", "charge(max(RATES))", "RATES = {1, 71}"),
         ("PRO = Tariff(71)", "charge(PRO.cents)", "PRO.cents = 71"),
         ("PRO = Tariff(71, 'secret')", "charge([reveal(PRO)][len(key)].cents)", "PRO.cents = 71"),
+        ("ALL = {7: Tariff(71, 'secret')}", "charge(ALL[len(key)].cents)", "ALL[7].cents = 71"),
         (
             "ALL = {7: Tariff(71, 'secret')}",
-            "charge(reveal(ALL)[len(key)].cents)",
+            "charge(len(str(reveal(ALL))))",
             "ALL = {7: Tariff(cents=71, token=*****)}",
         ),
         ("class Row(NamedTuple):\n    n: int\nROW = Row(71)", "charge(ROW.n)", "ROW.n = 71"),

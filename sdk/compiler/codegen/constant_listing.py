@@ -7,7 +7,7 @@ for each of its parts. The value of a masked constant is `*****`.
 import ast
 import enum
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -43,8 +43,11 @@ _NUMBERS: Final = (int, float, bool)
 _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
 
 
-def constant_lines(sources: Iterable[Source], request: PutWfSpecRequest, used: Definitions) -> list[str]:
-    listing, places = _Listing(request, used), dict[str, str]()
+def constant_lines(
+    sources: Iterable[Source], request: PutWfSpecRequest, used: Definitions, read_parts: Mapping[int, Set[Hashable]]
+) -> list[str]:
+    """`read_parts` is that of `Module`."""
+    listing, places = _Listing(request, used, read_parts), dict[str, str]()
     for source in sources:
         for node, value in sorted(constants_read(source), key=lambda read: read[0].lineno):
             for line in listing.lines(ast.unparse(node), value):
@@ -110,6 +113,13 @@ def _fields(value: object) -> dict[str, object]:
     return {}
 
 
+def _keyed_parts(value: Any) -> Mapping[Any, object]:
+    """The items of a dict, a list or a tuple, or the fields of a record."""
+    if is_record(kind := type(cast(object, value))):
+        return _fields(value)
+    return dict(enumerate(value) if kind in (list, tuple) else value)
+
+
 def _parts(value: Any) -> list[object]:
     """The values directly inside a collection or a record, with the keys of a dict."""
     kind = type(cast(object, value))
@@ -152,8 +162,10 @@ def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
 class _Listing:
     """Writes the lines of the constants that the readers of a workflow may see."""
 
-    def __init__(self, request: PutWfSpecRequest, used: Definitions) -> None:
-        self._request, self._secrets = request, _secrets(request, used)
+    def __init__(self, request: PutWfSpecRequest, used: Definitions, read_parts: Mapping[int, Set[Hashable]]) -> None:
+        self._request = request
+        self._secrets = _secrets(request, used)
+        self._read_parts = read_parts
 
     @cached_property
     def _visible(self) -> set[str]:
@@ -170,8 +182,22 @@ class _Listing:
             for year, days in value.days_off.exceptions.items():
                 yield f"{name}[{year}] = {' '.join(f'{day:%m-%d}' for day in days)}"
         with suppress(ValueError):  # Python refuses to print a huge integer.
-            if type(value) in _NUMBERS or self._is_disclosed(value):
+            if self._is_read_in_part(value):
+                yield from self._lines_of_read_parts(name, value)
+            elif type(value) in _NUMBERS or self._is_disclosed(value):
                 yield from self._lines(name, value)
+
+    def _is_read_in_part(self, value: object) -> bool:
+        if (read := self._read_parts.get(id(value))) is None:
+            return False
+        return any(key not in read or self._is_read_in_part(part) for key, part in _keyed_parts(value).items())
+
+    def _lines_of_read_parts(self, name: str, value: object) -> Iterator[str]:
+        parts = _keyed_parts(value)
+        if len(read := self._read_parts[id(value)]) <= _PARTS_MAX:
+            for key in filter(read.__contains__, parts):
+                path = f"{name}.{key}" if is_record(type(value)) else f"{name}[{self._text(key)}]"
+                yield from self.lines(path, parts[key])
 
     def _is_disclosed(self, value: object) -> bool:
         """Whether the programs contain the value. The rest of a setting that is read in part may be a secret."""

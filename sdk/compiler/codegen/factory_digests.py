@@ -38,6 +38,8 @@ def factory_digests(module: Module) -> dict[str, dict[str, str]]:
     """
     factories: dict[str, object] = {}
     for cls, id in module.class_ids.items():
+        if cls in module.without_defaults:
+            continue
         for entry in module.classes.get(id, {}).get("fields", ()):
             field = record_of(cls).fields[entry["name"]]
             # A digest would let a reader test guesses of a sealed default.

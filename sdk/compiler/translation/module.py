@@ -81,6 +81,13 @@ class Module:
         """By their names, the type of the functions of one table."""
         self.initializers: dict[object, type] = {}
         """The exception class of each `__init__` that the workflow runs."""
+        self.read_parts: dict[int, set[Hashable]] = {}
+        """By the `id` of an object of the user's module, the keys, indexes or fields that the programs have of it.
+
+        An object that the workflow can read as a whole has no entry.
+        """
+        self.without_defaults: set[type] = set()
+        """The classes that no run builds or decodes. Their entries have no defaults."""
 
     def describe(self, annotation: Annotation) -> Any:
         """The type as the codec reads it. Raises TaskSignatureError if values of it cannot be stored."""

@@ -4,7 +4,7 @@ import ast
 import inspect
 import sys
 from annotationlib import Format, call_annotate_function, get_annotations
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Hashable, Mapping
 from contextlib import suppress
 from decimal import Decimal
 from types import ModuleType
@@ -44,20 +44,29 @@ def check_attribute(owner: object, name: str, node: ast.AST, to: Translator) -> 
             _require_blank(getattr(owner, read, None), node, to)
 
 
-def holds_secret(value: object, annotation: Annotation = None, enclosing: tuple[int, ...] = ()) -> bool:
-    """Whether a constant has a masked part that is not blank, such as None or an empty string."""
+def holds_secret(
+    value: object,
+    annotation: Annotation = None,
+    read_parts: Mapping[int, Container[Hashable]] = frozendict(),
+    enclosing: tuple[int, ...] = (),
+) -> bool:
+    """Whether a constant has a masked part that is not blank, such as None or an empty string.
+
+    With the `read_parts` of a `Module`, only the parts that its programs have count.
+    """
     kind = type(value)
     if is_masked_whole(annotation) or is_secret_class(kind):
         return not is_blank(value)
     if id(value) in enclosing:
         return False
-    parts: Iterable[tuple[object, Annotation]] = ()
+    parts: dict[Hashable, tuple[object, Annotation]] = {}
     if is_record(kind):
-        parts = [(getattr(value, name, None), each.type) for name, each in record_of(kind).fields.items()]
+        parts = {name: (getattr(value, name, None), each.type) for name, each in record_of(kind).fields.items()}
     elif isinstance(value, list | tuple | set | frozenset | Mapping):
         items = cast(Any, value)
-        parts = [(each, None) for each in (items.values() if isinstance(value, Mapping) else items)]
-    return any(holds_secret(*part, (*enclosing, id(value))) for part in parts)
+        parts = {key: (item, None) for key, item in (items.items() if isinstance(value, Mapping) else enumerate(items))}
+    read = read_parts.get(id(value), parts)
+    return any(holds_secret(*part, read_parts, (*enclosing, id(value))) for key, part in parts.items() if key in read)
 
 
 def _require_blank(value: object, node: ast.AST, to: Translator) -> None:

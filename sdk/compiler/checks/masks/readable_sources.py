@@ -41,7 +41,7 @@ def _in_records(to: Translator) -> Iterator[Hidden]:
     classes = {id: kind for kind, id in to.module.class_ids.items()}
     for code, annotation, refuse in to.sites.values():
         if isinstance(code, ir.Constant):
-            if secret_constants.holds_secret(code.value):
+            if secret_constants.holds_secret(code.value, read_parts=to.module.read_parts):
                 yield Hidden(code, f"a part of this {type(code.value).__name__}", refuse)
             continue
         kind = class_of(annotation)

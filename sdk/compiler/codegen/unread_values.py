@@ -1,0 +1,96 @@
+"""Removes the values of the module that a workflow's code cannot read, because every reader gets its definition.
+
+    settings = Settings(password="hunter2", approval_from=100)
+    settings.needs_approval(euros)      Settings(password=None, approval_from=100).needs_approval(euros)
+
+An unread item or field becomes None, so a collection keeps its length and its keys. A class that only such constants
+have loses its defaults, which may be secrets too, as in `password: str = os.environ["PASSWORD"]`.
+"""
+
+from collections.abc import Hashable, Iterator, Set
+
+from konik.api.programs import tree, walker
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.translation.part_reads import PartReads, constant_parts, with_field_classes
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.uses import Operation, classes_in
+from konik.sdk.values.records import is_record, library_of
+
+
+def remove(to: Translator) -> None:
+    """Changes the constants and the class table, and fills `Module.read_parts` and `Module.without_defaults`."""
+    constants = walker.find([[thread.body for thread in to.threads], to.module.functions], ir.Constant)
+    if not constants:
+        return
+    of_constants = with_field_classes((type(each.value) for each in constants), to)
+    reads = PartReads(to, _made_by_runs(to))
+    for constant in constants:
+        container = reads.constants.get(id(constant.value))
+        if container is not None and not container.has_escaped:
+            to.module.read_parts[id(constant.value)] = container.read
+            constant.code = _with_only(container.read, constant)
+    to.module.without_defaults = of_constants - reads.exposed
+    _remove_defaults(to)
+
+
+def _with_only(read: Set[Hashable], constant: ir.Constant) -> tree.Expression:
+    parts = {key: code if key in read else None for key, code in constant_parts(constant).items()}
+    match code := constant.code:
+        case tree.DictDisplay(pairs):
+            return tree.DictDisplay([tree.Pair(x.key, value) for x, value in zip(pairs, parts.values(), strict=True)])
+        case tree.Display():
+            return type(code)(list(parts.values()))
+        case tree.New(class_id, fields) | tree.Restore(class_id, fields):
+            kept = {name: parts.get(name, value) for name, value in fields.items()}
+            if isinstance(code, tree.New) and library_of(type(constant.value)) != "pydantic":
+                return tree.New(class_id, kept)
+            # `New` would validate a model, and refuse None.
+            return tree.Restore(class_id, kept, isinstance(code, tree.Restore) and code.is_final)
+        case _:
+            raise AssertionError("a constant without parts always escapes")
+
+
+def _made_by_runs(to: Translator) -> Iterator[type]:
+    """Yields the classes whose instances a run can get otherwise than from a call that has all their fields."""
+    yield from (kind for kind in to.module.class_ids if not is_record(kind))
+    annotations = [*to.arrivals, *to.definitions.annotations, *to.definitions.exchanged.values()]
+    for annotation in annotations:
+        yield from classes_in(annotation, Operation.DEEP_COPY)
+    names = set[object]()
+    for node in walker.walk(to.bodies(), descend=lambda node: not isinstance(node, ir.Constant)):
+        match node:
+            case tree.NewModel(id) | tree.Validate(id) | tree.Restore(id):
+                names.add(id)
+            case tree.New(id) if to.module.classes[id].get("library") == "pydantic":
+                names.add(id)
+            case tree.StepOutput(described) | tree.EncodedConstant(_, described):
+                names.update(walker.scalars_in(described))
+            case ir.Step():
+                names.update(walker.scalars_in([argument.type for argument in node.arguments]))
+            case _:
+                pass
+    yield from (kind for kind, id in to.module.class_ids.items() if id in names)
+
+
+def _remove_defaults(to: Translator) -> None:
+    """Also empties the functions that only the default factories have called."""
+    functions, factories = to.module.functions, list[str]()
+    for kind in to.module.without_defaults:
+        for field in to.module.entry(kind).get("fields", ()):
+            field.pop("default", None)
+            field.pop("default_tags", None)
+            factories += [field.pop(key) for key in ("factory", "reset") if key in field]
+
+    def called_by(code: walker.Code) -> list[str]:
+        return [call.function_id for call in walker.find(code, tree.FunctionCall) if call.function_id in functions]
+
+    candidates = set(walker.closure(factories, lambda id: called_by(functions[id])))
+    others = [
+        *(thread.body for thread in to.threads),
+        *(each for id, each in functions.items() if id not in candidates),
+    ]
+    members = [name for name in walker.scalars_in(to.module.classes) if name in candidates]
+    for id in candidates.difference(
+        walker.closure([*called_by(others), *members], lambda id: called_by(functions[id]))
+    ):
+        functions[id] = tree.FunctionDefinition(functions[id].parameters, [])
