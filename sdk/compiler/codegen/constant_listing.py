@@ -23,6 +23,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_argument, parse_block, parse_functions
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of
+from konik.sdk.compiler.translation.environment import is_cached_getter
 from konik.sdk.compiler.translation.translator import Definitions
 from konik.sdk.compiler.types import hints_of
 from konik.sdk.language.working_days import Calendar
@@ -80,10 +81,13 @@ def constants_read(source: Source) -> Iterator[tuple[ast.expr, object]]:
 
 
 def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
-    """The value of `LIMIT`, `settings.limit` or `LIMITS[REGION]`, or else _UNKNOWN. It calls no property."""
+    """The value of `LIMIT`, `get_settings().limit` or `LIMITS[REGION]`, or else _UNKNOWN. It calls no property."""
     match node:
         case ast.Name(id=name):
             return outside.get(name, _UNKNOWN)
+        case ast.Call(func=function, args=[], keywords=[]):
+            getter: Any = _value_of(function, outside)
+            return getter() if is_cached_getter(getter) and getter.cache_info().currsize else _UNKNOWN
         case ast.Attribute(value=owner) | ast.Subscript(value=owner):
             found: Any = _value_of(owner, outside)
         case _:

@@ -44,6 +44,12 @@ def check_attribute(owner: object, name: str, node: ast.AST, to: Translator) -> 
             _require_blank(getattr(owner, read, None), node, to)
 
 
+def check_result(value: object, annotation: Annotation, node: ast.AST, to: Translator) -> None:
+    """Checks the result of a function that the compiler has called."""
+    if is_masked_whole(annotation) and not to.masking.is_revealing:
+        _require_blank(value, node, to)
+
+
 def holds_secret(
     value: object,
     annotation: Annotation = None,

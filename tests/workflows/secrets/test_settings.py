@@ -4,6 +4,7 @@ import textwrap
 
 import pytest
 
+from konik.sdk import WorkflowSyntaxError
 from tests.samples import sample
 from tests.workflows.python import both_outcomes, load
 
@@ -89,6 +90,21 @@ def is_large(euros, chosen: Settings = settings):
 def after_step(chosen):
     return echo(chosen.approval_from) + chosen.store.pool
 
+@functools.lru_cache
+def get_settings() -> Settings:
+    return Settings(stripe_key=KEY)
+
+@functools.cache
+def get_pin() -> Masked[str]:
+    return KEY
+
+@dataclass
+class Region:
+    name: str = ""
+
+    def __post_init__(self):
+        self.name = os.environ.get("REGION", "eu")
+
 def current():
     return settings
 
@@ -124,6 +140,7 @@ READ_IN_PART = [
     "job = Job(settings, euros)\necho(1)\nreturn job.settings.needs_approval(job.euros)",
     "chosen = settings if echo(True) else None\nreturn chosen is settings and getattr(chosen, 'approval_from', 0)",
     "return GUARDED.allows(euros)",
+    "return [get_settings().approval_from, get_settings().needs_approval(euros), is_large(euros, get_settings())]",
     "return [echo(tenant['fee']) for tenant in parallel(list(TENANTS.values()))]",
     "match CONFIG:\n  case {'limit': int(limit)}:\n    return limit",
 ]
@@ -170,3 +187,18 @@ def test_a_deploy_lists_the_parts_that_are_read():
     (listing,) = (each.text for each in sources if each.name == "constants")
     lines = [line.partition("  #")[0] for line in listing.splitlines()]
     assert lines == ["CONFIG['mail']['port'] = 25", "settings.approval_from = 100"]
+
+
+def test_a_deploy_lists_what_is_read_from_a_cached_getter():
+    assert "get_settings().approval_from = 100" in str(definition_of("return get_settings().approval_from"))
+
+
+def test_the_masked_result_of_a_cached_getter_is_refused():
+    with pytest.raises(WorkflowSyntaxError, match=r"get_pin\(\) is masked, but its value would be stored"):
+        definition_of("return echo(get_pin())")
+
+
+@pytest.mark.parametrize("read", ["Settings(stripe_key='k').approval_from", "Region().name", "os.environ['PATH']"])
+def test_a_read_of_the_environment_is_refused(read):
+    with pytest.raises(WorkflowSyntaxError, match="would be read at compile time. Read it into a constant"):
+        definition_of(f"return {read}")

@@ -4,6 +4,7 @@ import ast
 import enum
 import inspect
 import logging
+import os
 import re
 import types
 from collections.abc import Sequence
@@ -14,7 +15,7 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
 from konik.sdk.compiler.constructs.common import tables
-from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
+from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS, READS_ENVIRONMENT
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation import secret_constants
 from konik.sdk.compiler.translation.masking import EACH, Path, is_masked_whole
@@ -165,6 +166,8 @@ def nested_hints(syntax: Definition, to: Translator) -> dict[str, Annotation]:
 @expression.register
 def _(node: ast.Subscript, to: Translator) -> Operand:
     owner, index = subscript(node, to)
+    if isinstance(owner, Known) and owner.value is os.environ:
+        raise to.refuse(node, f"{ast.unparse(node)} {READS_ENVIRONMENT}")
     if isinstance(owner, Known) and isinstance(index, Known):
         with to.inspecting(node), suppress(LookupError, TypeError):  # The run raises these, if it gets here.
             return to.known(owner.value[index.value])  # type: ignore[index]

@@ -20,6 +20,8 @@ ONLY_LOG_CALLS = (
     "lines, write @workflow(debug_logs=True)"
 )
 
+READS_ENVIRONMENT = "would be read at compile time. Read it into a constant of the module, or in a @task"
+
 _LOGGING = ("logging", "structlog", "loguru")
 _LOCK = "Declare `lock = Limit('name', concurrent=1)` in the module, and write `with lock(run_id()):`"
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
@@ -111,7 +113,7 @@ _BY_NAME = {
     "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
     "datetime.utcnow": _NOW,
     "datetime.today": f"{_NOW}.date()",
-    "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
+    "os.getenv": READS_ENVIRONMENT,
     "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",
     **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must be used in an `async with` statement"),
     "itertools.count": "is not supported. Write `while True:` with a counter, or use enumerate()",

@@ -50,7 +50,7 @@ from konik.sdk.compiler.constructs.steps import (
 )
 from konik.sdk.compiler.library import equivalent_of, is_named
 from konik.sdk.compiler.source import parameters_of, signature_of
-from konik.sdk.compiler.translation import secret_constants
+from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -202,6 +202,8 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return _django_now(node, to)
     if isinstance(called, operator.itemgetter | operator.attrgetter):
         return _getter(called, node, to)
+    if environment.is_cached_getter(called) and not (node.args or node.keywords):
+        return _cached_result(called, node, to)
     if (folded := _folded(called, node, to)) is not None:
         return folded
     if called is dict and (table := _dict_of_objects(node, to)) is not None:
@@ -231,6 +233,14 @@ def _django_now(node: ast.Call, to: Translator) -> Operand:
     if settings.configured and not settings.USE_TZ:
         raise to.refuse(node, "without USE_TZ, now() depends on the machine's time zone. Write datetime.now(UTC)")
     return Computed(ir.call("datetime.datetime.now", to.code(Known(UTC), node)), datetime)
+
+
+def _cached_result(getter: Any, node: ast.Call, to: Translator) -> Known:
+    """A getter such as `get_settings()` gives one object in a process, so that is a constant of the module."""
+    with to.inspecting(node, "Make the function work where the workflow is deployed, or call it in a @task"):
+        value = getter()
+    secret_constants.check_result(value, hints_of(getter.__wrapped__).get("return"), node, to)
+    return Known(value)
 
 
 def _dict_of_objects(node: ast.Call, to: Translator) -> Operand | None:

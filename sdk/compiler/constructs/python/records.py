@@ -17,9 +17,11 @@ from konik.sdk.compiler.checks.class_options import POST_INIT, config_of, differ
 from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.functions import call_function
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
+from konik.sdk.compiler.constructs.common.refusals import READS_ENVIRONMENT
 from konik.sdk.compiler.constructs.python.options import add_default, default_of
 from konik.sdk.compiler.constructs.steps.tasks import passed
 from konik.sdk.compiler.source import signature_of
+from konik.sdk.compiler.translation import environment
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, maker_of, type_of
@@ -291,6 +293,9 @@ def _built_now(
         raise refusal
     with to.inspecting(node):
         made = Known(make()), Known(make())
+        reads_environment = environment.is_read_by(make)  # The earlier calls have filled any caches.
+    if reads_environment:
+        raise to.refuse(node, f"{kind.__name__}() takes values from the environment, which {READS_ENVIRONMENT}")
     code, again = (to.code(each, node) for each in made)
     of_module = {id(each.value) for each in walker.find(again, ir.Constant)}
     if code != again:  # It reads a clock, for example.
