@@ -44,6 +44,7 @@ FUNCTIONS = _table("""
     itertools.compress(data,selectors) itertools.dropwhile itertools.filterfalse itertools.groupby(iterable,key)
     itertools.islice itertools.pairwise itertools.permutations(iterable,r) itertools.product(repeat) itertools.starmap
     itertools.takewhile itertools.tee itertools.zip_longest(fillvalue)
+    copy.replace(*) konik.digest konik.from_base konik.percent_encode konik.to_base
     konik.is_guest_answer
     konik.started_by
 """)

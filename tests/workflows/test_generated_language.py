@@ -8,6 +8,7 @@ import pytest
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_block, parse_functions
 from konik.sdk.compiler.constructs.python import blocks, calls, operators
+from konik.sdk.compiler.library import operations as library_operations
 from konik.sdk.compiler.translation import translator
 from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine.programs.library.attributes import TYPES
@@ -45,8 +46,9 @@ def test_every_kind_of_syntax_and_every_name_is_written(texts):
     assert {each for each in syntax if each.__module__ == "ast"} - set(map(type, nodes)) == set()
     # The explorer covers Konik's own functions.
     constructs = [each.__name__ for each in (*calls._INTRINSICS, *blocks._MANAGERS) if "konik" not in each.__module__]
+    inner = {operation.__name__ for operation in library_operations.ALL}  # Only the SDK's workflow code names them.
     names = {each.rpartition(".")[2] for each in (*FUNCTIONS, *LIBRARY.methods, *LIBRARY.attributes, *constructs)}
-    names -= {"getattr", "hasattr", "print"}  # See FUNCTIONS. test_ported_code.py reads the lines of `print`.
+    names -= inner | {"getattr", "hasattr", "print"}  # See FUNCTIONS. test_ported_code.py reads the lines of `print`.
     assert names - {getattr(node, "attr", getattr(node, "id", "")) for node in nodes} == set()
 
 

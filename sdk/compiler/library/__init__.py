@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from konik.sdk.compiler.library import basics
+from konik.sdk.compiler.library import base_encodings, basics, digests, urls
 
 _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "typing:assert_never": basics.assert_never,
@@ -19,6 +19,22 @@ _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "time:monotonic_ns": basics.nanoseconds,
     "time:perf_counter_ns": basics.nanoseconds,
     "time:time_ns": basics.nanoseconds,
+    **{f"hashlib:{name}": digests.with_fixed_size(name, size) for name, size in digests.FIXED_SIZES.items()},
+    **{f"hashlib:{name}": digests.with_chosen_size(name, size) for name, size in digests.LARGEST_SIZES.items()},
+    "hashlib:new": digests.new,
+    "uuid:uuid3": digests.uuid3,
+    "uuid:uuid5": digests.uuid5,
+    "base64:b64encode": base_encodings.b64encode,
+    "base64:b64decode": base_encodings.b64decode,
+    "base64:standard_b64encode": base_encodings.b64encode,
+    "base64:standard_b64decode": base_encodings.b64decode,
+    "base64:urlsafe_b64encode": base_encodings.urlsafe_b64encode,
+    "base64:urlsafe_b64decode": base_encodings.urlsafe_b64decode,
+    "base64:b32encode": base_encodings.b32encode,
+    "base64:b32decode": base_encodings.b32decode,
+    "urllib.parse:quote": urls.quote,
+    "urllib.parse:quote_plus": urls.quote_plus,
+    "urllib.parse:urlencode": urls.urlencode,
 }
 
 

@@ -1,17 +1,28 @@
 """Copying records and other values, and converting records to dicts."""
 
 from collections.abc import Callable
+from datetime import date, time
 from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.json_text import model_json
-from konik.statemachine.programs.library.tables import function, method
+from konik.statemachine.programs.library.tables import LIBRARIES, function, method
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.comparison import contains, truth
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, Tuple, mismatch, type_name
+from konik.statemachine.programs.values.kinds import (
+    Deque,
+    List,
+    Opaque,
+    Record,
+    Sequence,
+    Tuple,
+    mismatch,
+    require_open,
+    type_name,
+)
 from konik.statemachine.programs.values.mappings import AnySet, Dict, Set
 
 _POST_INIT: Final = ("__post_init__", "__attrs_post_init__")
@@ -63,6 +74,21 @@ def _replace(runtime: Runtime, self: Record, /, **changes: Value) -> Record:
     if unknown := [name for name in changes if name not in self.fields]:
         raise value_error(f"Got unexpected field names: {unknown!a}")
     return _replaced(runtime, self, changes)
+
+
+@function("copy.replace", since=version.COMMON_LIBRARY)
+def _replace_any(runtime: Runtime, value: Value, /, **changes: Value) -> Value:
+    require_open(value)
+    if isinstance(value, date | time):
+        return LIBRARIES[runtime.language].methods["replace"][type(value)].call(runtime, [value], changes)
+    if type(value) is not Record:
+        raise type_error(f"replace() does not support {type_name(value).rpartition('.')[2]} objects")
+    value.cls.refuse("__replace__")
+    if value.cls.library == "pydantic":
+        return _model_copy(runtime, value, update=Dict(runtime, changes.items()))
+    if value.cls.library == "namedtuple" and (unknown := [name for name in changes if name not in value.fields]):
+        raise type_error(f"Got unexpected field names: {unknown!a}")
+    return _replaced(runtime, value, changes)
 
 
 @method("_asdict", Record)

@@ -7,11 +7,13 @@ from zoneinfo import ZoneInfo
 PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_text()
 
 MODULE = """
-import calendar, copy, dataclasses, enum, itertools, json, math, operator, random, time as clock, typing
+import base64, calendar, copy, dataclasses, enum, hashlib, itertools, json, math, operator, random, typing
+import time as clock
 from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
-from uuid import UUID, uuid4
+from urllib.parse import quote, quote_plus, urlencode
+from uuid import UUID, uuid3, uuid4, uuid5
 from zoneinfo import ZoneInfo
 
 import attrs, msgspec, pydantic
@@ -99,10 +101,22 @@ FUNCTIONS = {
         json.dumps(Decimal(n), default=str)""",
     "Copies": """
         copy.copy(xs); copy.deepcopy([xs]); dataclasses.replace(Item(1), count=n); dataclasses.asdict(Item(n))
-        dataclasses.astuple(Item(n)); attrs.evolve(Tag(1), count=n); msgspec.structs.replace(Pair(1), count=n)""",
+        dataclasses.astuple(Item(n)); attrs.evolve(Tag(1), count=n); msgspec.structs.replace(Pair(1), count=n)
+        copy.replace(Item(1), count=n)""",
+    "`hashlib`": """
+        hashlib.md5(s.encode()).digest(); hashlib.sha1(s.encode()).digest(); hashlib.sha224(s.encode()).digest()
+        hashlib.sha256(s.encode()).digest(); hashlib.sha384(s.encode()).digest(); hashlib.sha512(s.encode()).digest()
+        hashlib.sha3_224().digest(); hashlib.sha3_256().digest(); hashlib.sha3_384().digest()
+        hashlib.sha3_512().digest(); hashlib.new('md5').copy().hexdigest(); hashlib.md5().update(s.encode())
+        hashlib.blake2b(s.encode(), digest_size=8).digest(); hashlib.blake2s(s.encode()).digest()""",
+    "`base64`": """
+        base64.b64encode(s.encode()); base64.b64decode('YQ==', validate=True); base64.standard_b64encode(s.encode())
+        base64.standard_b64decode('YQ=='); base64.urlsafe_b64encode(s.encode(), padded=False)
+        base64.urlsafe_b64decode('-_8'); base64.b32encode(s.encode()); base64.b32decode('me======', casefold=True)""",
+    "`urllib.parse`": "quote(s); quote_plus(s); urlencode({s: n})",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
-        bool(run_id()); deque(xs, maxlen=2)""",
+        bool(run_id()); deque(xs, maxlen=2); uuid3(UUID(int=1), s); uuid5(UUID(int=1), s)""",
 }
 
 STR, BYTES = "' a,B ' + s", "b' a,B ' + s.encode()"

@@ -108,7 +108,7 @@ _BY_NAME = {
     ),
     "builtins.input": "reads from a terminal, and a run has none. Use ask() with a form",
     **dict.fromkeys(("builtins.setattr", "builtins.vars"), _REFLECTION),
-    **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
+    **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib"),
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
     "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
     "datetime.utcnow": _NOW,

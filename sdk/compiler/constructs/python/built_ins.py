@@ -26,6 +26,7 @@ from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
 from konik.sdk.errors import WorkflowError
 from konik.sdk.resources import time_zones
+from konik.sdk.values.records import is_record, library_of
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = catalog.RUNNING_CODE | catalog.WRAPPING
@@ -145,13 +146,27 @@ _TAKES_KEYS = frozenset(
 def _use_function(call: tree.BuiltInCall, operands: list[Operand], node: ast.Call, to: Translator) -> None:
     name, positional, named = call.name, call.arguments, call.keywords
     types = [None if isinstance(at, ast.Starred) else type_of(x) for at, x in zip(node.args, operands, strict=False)]
-    if name in _APPLIES:
+    if name == "copy.replace":
+        _use_replacement(types[0] if types else None, list(named), node, to)
+    elif name in _APPLIES:
         to.use(_APPLIES[name], node, *types[:1], keywords=list(named))
     elif name in _HASHES_ITEMS or name == "dict":
         items = [element_of(each) for each in types[:1]]
         to.use(Operation.HASH, node, *(item_of(each, 0) if name == "dict" else each for each in items))
     elif name in ("sorted", "min", "max"):
         _use_order(types if len(positional) > 1 else list(map(element_of, types)), named, node, to)
+
+
+def _use_replacement(of: Annotation, keywords: list[str], node: ast.Call, to: Translator) -> None:
+    """`copy.replace` copies a pydantic model, and calls the constructor of any other record."""
+    kind = class_of(of)
+    is_model = is_record(kind) and library_of(kind) == "pydantic"
+    if kind is not None and "__replace__" in dict(own_members(kind)) and is_record(kind):
+        raise to.refuse(node, f"{kind.__name__} has its own __replace__. Give it a named method, and call that")
+    if is_model or kind is None:
+        to.use(Operation.COPY, node, of)
+    if not is_model:
+        to.use(Operation.REPLACEMENT, node, of, keywords=keywords)
 
 
 def _use_method(call: tree.MethodCall, of: Annotation, given: list[Operand], node: ast.Call, to: Translator) -> None:
@@ -262,8 +277,10 @@ def _result_type(name: str, function: Any, arguments: list[Operand], node: ast.C
         return generic(list, generic(tuple, *(each or object for each in elements)))
     if name in ("sum", "min", "max", "random.choice"):
         return element_of(first) or (first if name in ("min", "max") else None)
+    if name in ("abs", "copy.copy", "copy.deepcopy", "copy.replace", "dataclasses.replace"):
+        return first
     # `round(x)` returns an int, but `round(x, digits)` keeps the type of `x`.
-    if name in ("abs", "copy.copy", "copy.deepcopy", "dataclasses.replace") or name == "round" and len(arguments) == 2:
+    if name == "round" and len(arguments) == 2:
         return first
     owner = getattr(function, "__self__", function)
     # `type`, `map` and `zip` are classes too, but their names say nothing useful about their results.

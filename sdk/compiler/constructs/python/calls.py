@@ -48,7 +48,7 @@ from konik.sdk.compiler.constructs.steps import (
     tasks,
     waits,
 )
-from konik.sdk.compiler.library import equivalent_of, is_named
+from konik.sdk.compiler.library import equivalent_of, is_named, operations
 from konik.sdk.compiler.source import parameters_of, signature_of
 from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
@@ -414,6 +414,11 @@ def _cast(node: ast.Call, to: Translator) -> Operand:
     return value if isinstance(value, Known) else Computed(value.code)
 
 
+def _operation(operation: Callable[..., object], node: ast.Call, to: Translator) -> Operand:
+    codes = [to.code(argument, node) for argument in arguments_of(node, to)]
+    return Computed(ir.call(f"konik.{operation.__name__}", *codes), hints_of(operation)["return"])
+
+
 def _of_run(name: str, node: ast.Call, to: Translator) -> Operand:
     _exactly(0, node, to)
     return Computed(ir.call(name), str)
@@ -432,6 +437,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     hasattr: partial(reflection.call, "hasattr"),
     callable: _callable,
     typing.cast: _cast,
+    **{operation: partial(_operation, operation) for operation in operations.ALL},
     print: logs.print_line,
     primitives.run_id: partial(_of_run, "konik.run_id"),
     primitives.started_by: partial(_of_run, "konik.started_by"),

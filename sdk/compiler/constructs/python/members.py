@@ -139,6 +139,7 @@ def _add_special_methods(kind: type, to: Translator) -> None:
     operators = defined & OPERATORS | _generated_differently(kind)
     has_operator = bool(operators - {"__repr__", "__format__", "__setattr__"})
     unsupported = sorted(operators if has_operator else operators | (defined & FURTHER_OPERATORS))
+    unsupported += members.keys() & {"__replace__"}
     for name in sorted(members.keys() & {"__str__", "__repr__", "__post_init__", "__attrs_post_init__"}):
         uses = len(to.members)
         try:

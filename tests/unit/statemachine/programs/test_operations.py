@@ -137,4 +137,4 @@ def test_the_generator_reaches_every_operation():
     sources = " ".join(source for _, source in cases.generate(1, 25_000))
     assert [name for name in cases.FUNCTION_NAMES if f" {name}(" not in sources] == []
     assert [name for name in METHODS if f".{name}(" not in sources] == []
-    assert len(FUNCTIONS) - len(cases.FUNCTION_NAMES) == 19
+    assert len(FUNCTIONS) - len(cases.FUNCTION_NAMES) == 23
