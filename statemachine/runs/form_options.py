@@ -11,7 +11,7 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import durations
 from konik.api.programs.steps import forms
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.programs.codec import times
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
@@ -46,9 +46,8 @@ def fill(at: At, form: UserTaskRun) -> None:
     if isinstance(initial := _only_item(at, node.initial), dict) and not at.run.masks(node.initial):
         _propose(at, form, initial)
     if node.HasField("excluded"):
-        form.excluded.extend(
-            forms.checked_excluded(json_text.from_value(_evaluated(at, node.excluded)), invalid_option)
-        )
+        names = _without_absent_starter(at, json_text.from_value(_evaluated(at, node.excluded)))
+        form.excluded.extend(forms.checked_excluded(names, invalid_option))
     if (key := string(at, node.distinct)) is not None:
         forms.check_distinct(key, invalid_option)
         form.distinct = key
@@ -67,6 +66,16 @@ def hide(at: At, form: UserTaskRun) -> None:
 def string(at: At, option: VariableAssignment) -> str | None:
     """Returns None if the option is absent or NULL."""
     return None if is_null(value := _evaluated(at, option)) else to_text(value)
+
+
+def _without_absent_starter(at: At, names: Json) -> Json:
+    """A schedule's run has no starter to exclude. An old run may have one that is unknown, so it keeps failing."""
+    if not version.ABSENT_STARTERS.is_active(at.run.context.txn):
+        return names
+    wf_run = at.run.wf_run
+    if wf_run.started_by or not version.RUN_ACTIONS.is_in(wf_run.machine_version) or not isinstance(names, list):
+        return names
+    return [name for name in names if name != ""]
 
 
 def _evaluated(at: At, option: VariableAssignment) -> VariableValue:

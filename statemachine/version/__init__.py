@@ -641,6 +641,8 @@ COMMON_LIBRARY: Final = Change(9)
 """This language version has the finite functions of `itertools`, `copy.replace`, digests and encodings of bytes."""
 LOST_RESULTS: Final = Change(9)
 """In this language version, a result that cannot be sent holds the code that reads it, and other code continues."""
+ABSENT_STARTERS: Final = Change(9)
+"""In a run that a schedule has started, a form's `exclude` may have the empty name that `started_by()` gives."""
 
 
 class UnknownVersion(Exception):

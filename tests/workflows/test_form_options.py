@@ -198,6 +198,27 @@ def test_an_option_that_would_switch_a_rule_off_or_reach_nobody_raises_also_loca
     assert not cluster.forms()
 
 
+def test_a_run_of_a_schedule_and_its_child_have_no_starter_to_exclude():
+    @workflow
+    def sign() -> None:
+        names = [started_by(), "eve"]
+        ask(Vote, group="credit", exclude=names)
+
+    @workflow
+    def payroll() -> None:
+        ask(Vote, group="credit", exclude=[started_by()])
+        sign()
+
+    cluster = Cluster(payroll)
+    schedule = cluster.start(payroll.every(DAY))
+    cluster.skip(DAY)
+    cluster.answer(Vote(True), "eve")
+    with pytest.raises(PermissionDenied, match="eve is excluded"):
+        cluster.answer(Vote(True), "eve")
+    cluster.answer(Vote(True), "ada")
+    assert [run.status for run in schedule.runs] == ["COMPLETED"]
+
+
 @pytest.mark.slow
 def test_a_run_with_an_empty_name_can_be_fixed():
     def flow(name: str) -> None:
