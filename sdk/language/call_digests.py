@@ -14,6 +14,7 @@ from typing import Any, Final
 from uuid import UUID
 
 from konik.sdk import source_files
+from konik.sdk.language.part_effects import PartEffects
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.values.codec.scalars import SCALARS
@@ -33,6 +34,8 @@ _IDS: Final = ("pk", "id")
 
 Described = tuple[str, Iterable[Any]]
 """The text of a value, and the values inside it."""
+_Attributes = Callable[[object, Iterable[str]], dict[str, Any]]
+"""Reads the attributes of an object that count, out of those with these names."""
 
 
 def function_of(call: partial[Any]) -> str:
@@ -56,15 +59,16 @@ def contents(root: object) -> Iterator[str]:
         yield f"{class_of(value).__qualname__} {text}"
 
 
-def inputs_of(call: partial[Any], task: Callable[..., Any] | None) -> str:
+def inputs_of(call: partial[Any], task: Callable[..., Any] | None, effects: PartEffects) -> str:
     """Returns a digest of all that a call gets from its task: its arguments, its object and its captured variables."""
-    return _digest(_Inputs(task).walk(call), _INPUTS_BYTES)
+    return _digest(_Inputs(task, effects).walk(call), _INPUTS_BYTES)
 
 
 class _Inputs:
     """The task's globals and the variables that it captures itself outlive an attempt, so only their names count."""
 
-    def __init__(self, task: Callable[..., Any] | None) -> None:
+    def __init__(self, task: Callable[..., Any] | None, effects: PartEffects) -> None:
+        self._effects = effects
         function = task and inspect.unwrap(task)
         used = all_names_in(function.__code__) if inspect.isfunction(function) else ()
         variables: list[tuple[str, object]] = list(globals_of(function, used).items())
@@ -103,12 +107,15 @@ class _Inputs:
             return getattr(value, "__name__", ""), [value.__self__]
         if type(value) is FunctionType:
             return self._function(value)
-        if (described := _data(value)) is not None:
+        if (described := _data(value, self._attributes)) is not None:
             return described
         if id(value) in self._objects:
             return str(self._objects[id(value)][0]), ()
         self._objects[id(value)] = len(self._objects), value
-        return _object(value, is_own=self._is_own(type(value)))
+        return _object(value, self._attributes if self._is_own(type(value)) else _public_strings)
+
+    def _attributes(self, owner: object, names: Iterable[str]) -> dict[str, Any]:
+        return self._effects.undone(owner, names, shared=self._names)
 
     def _is_own(self, kind: type) -> bool:
         """Konik is a library, also if it runs from its sources."""
@@ -131,18 +138,24 @@ def _is_value(value: object) -> bool:
     return issubclass(type(value), (*_VALUES, tuple, frozenset))
 
 
-def _object(value: object, *, is_own: bool) -> Described:
-    """An object that is no data counts by its id, or else by its attributes.
+def _all_attributes(owner: object, names: Iterable[str]) -> dict[str, Any]:
+    return {name: getattr(owner, name) for name in names}
 
-    Of a library's object only the public strings count, because the rest is often a counter of the process.
-    """
+
+def _public_strings(owner: object, names: Iterable[str]) -> dict[str, Any]:
+    """Only these count in a library's object, because the rest is often a counter of the process."""
+    found = vars(owner)
+    return {name: found[name] for name in names if type(found[name]) is str and name[0] != "_"}
+
+
+def _object(value: object, attributes: _Attributes) -> Described:
+    """An object that is no data counts by its id, or else by its attributes."""
     with suppress(Exception):  # Its attributes can run any code.
         if not isinstance(value, type | ModuleType):
             for name in _IDS:
                 if isinstance(id := getattr(value, name, None), int | str | UUID):
                     return repr(id), ()
-            parts = sorted(vars(value).items())
-            return "", [(name, part) for name, part in parts if is_own or (type(part) is str and name[0] != "_")]
+            return "", sorted(attributes(value, list(vars(value))).items())
     return "", ()
 
 
@@ -158,14 +171,14 @@ def _content(cell: CellType) -> list[Any]:
     return []
 
 
-def _data(value: Any) -> Described | None:
+def _data(value: Any, attributes: _Attributes = _all_attributes) -> Described | None:
     """Returns None for an object that is no data, or cannot be described."""
     kind = class_of(value)
     with suppress(Exception):
         if isinstance(value, _VALUES):
             return repr(value), ()
         if is_record(kind):
-            return "", [getattr(value, name) for name in record_of(kind).fields]
+            return "", attributes(value, record_of(kind).fields).values()
         if is_subclass(kind, (Mapping, list, tuple)):
             return str(len(value)), value.items() if is_subclass(kind, Mapping) else value
         if is_subclass(kind, (set, frozenset)):

@@ -366,6 +366,67 @@ def test_state_that_outlives_an_attempt_is_no_input():
     assert sent == ["a", "b", "c"]
 
 
+class Api:
+    def __init__(self):
+        self.requests, self.seen, self.account = 0, {"pages": []}, ""
+
+    def fetch(self, page) -> str:
+        self.requests += 1
+        self.seen["pages"].append(page)
+        self.last = page
+        return post(self.account + page)
+
+    def fetch_next(self) -> str:
+        return self.fetch("abc"[self.requests])
+
+
+@dataclass(slots=True)
+class CountingApi:
+    requests: int = 0
+
+    def fetch(self, page) -> str:
+        self.requests += 1
+        return post(page)
+
+
+@pytest.mark.parametrize("kind", [Api, CountingApi])
+@pytest.mark.parametrize(
+    "way",
+    [
+        lambda save, api, page: save(api.fetch, page),
+        lambda save, api, page: save(lambda: api.fetch(page)),
+        lambda save, api, page: save(page, api.fetch, page) if page == "a" else save(api.fetch, page),
+    ],
+)
+def test_what_a_part_changes_in_its_object_is_no_input(kind, way):
+    def body(save, attempt):
+        api = kind()
+        return "".join(way(save, api, page) for page in ("abcd" if attempt else "abc"))
+
+    assert Attempts(body).results == ["abc", "abcd"] and done == list("abcd")
+
+
+def test_what_the_task_changes_in_that_object_is_an_input():
+    def body(save, attempt):
+        api = Api()
+        save(api.fetch, "a")
+        api.account = "xy"[min(attempt, 1)]
+        save(api.fetch, "b")
+
+    with pytest.raises(RunFailed, match="for other inputs"):
+        _ = Attempts(body).run.result
+
+
+def test_a_retry_does_not_continue_from_a_cursor_that_a_skipped_part_has_moved():
+    def body(save, attempt):
+        api = Api()
+        return [save(api.fetch_next) for _ in range(3 if attempt else 2)]
+
+    with pytest.raises(RunFailed, match="may repeat its work"):
+        _ = Attempts(body).run.result
+    assert done == ["a", "b"]
+
+
 def test_a_part_in_the_place_of_another_function_runs():
     def body(save, attempt):
         if attempt == 0:
