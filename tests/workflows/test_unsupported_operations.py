@@ -174,3 +174,67 @@ def test_the_compiler_knows_the_directives_of_a_run():
 
     assert accepted(unsupported_operations._WRITTEN_TIME) == time_text._DIRECTIVES.keys() ^ {"%", "Z"}
     assert accepted(unsupported_operations._PARSED_TIME) == time_text._PATTERNS.keys()
+
+
+MODELS = """
+import enum
+from collections import Counter
+from datetime import date, datetime
+from decimal import Decimal
+from pydantic import BaseModel, Field, RootModel
+from konik.sdk import workflow
+
+class Camel(BaseModel, serialize_by_alias=True):
+    user_id: int = Field(serialization_alias="userId")
+
+class Outer(BaseModel):
+    inner: Camel
+
+class Plain(BaseModel):
+    inner: Camel | None = None
+
+class Bits(enum.Flag):
+    ONE = 1
+
+class Numbers(RootModel[list[int]]): ...
+
+@workflow
+def flow(n: int = 1, day: date = date(2027, 1, 1)):
+    return """
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "Camel(user_id=n).model_dump()",
+        "Camel(user_id=n).model_dump_json()",
+        "Outer(inner=Camel(user_id=n)).model_dump()",
+        "Plain().model_dump(exclude={'inner': {'user_id'}})",
+        "Plain().model_dump(mode='json', exclude_none=True)",
+        "Numbers([n]).model_dump(exclude={0})",
+        "dict(Plain())",
+        "[name for name, _ in Plain()]",
+        "datetime.fromtimestamp(n, tz=None)",
+        "Decimal((0, (n,), 0))",
+        "pow(Decimal(n), 2, 3)",
+        "'%c' % n",
+        "'{} {:n}'.format(n, n)",
+        "format(day, '%c')",
+        "n in Bits",
+        "bytes(str(n), 'utf-16')",
+        "Counter([n]) < Counter([2])",
+    ],
+)
+def test_what_fails_for_every_input_is_refused(expression):
+    flow = module_of(MODELS + expression).flow
+    with pytest.raises(WorkflowSyntaxError, match="a (run|workflow) "):
+        flow.compile()
+    with patch.object(unsupported_operations, "check"):
+        assert outcome_of(Cluster(flow).start(flow)).startswith("Unsupported")
+
+
+def test_their_neighbours_are_accepted():
+    flow = module_of(
+        MODELS + "[Plain().model_dump(), '%%c%d' % n, '{:%d}{:d}'.format(day, n), str(b'a', 'ascii')]"
+    ).flow
+    assert Cluster(flow).start(flow).result == [{"inner": None}, "%c1", "011", "a"]

@@ -3,10 +3,15 @@
 Where the types leave that open, or no code is known to call a method, the run decides.
 """
 
+import enum
+import itertools
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from datetime import date, datetime, time
+from decimal import Decimal
 from functools import partial
+from string import Formatter
 from typing import override
 
 from konik.api.programs import tree, walker
@@ -17,13 +22,15 @@ from konik.sdk.compiler.translation.masking import Refuse
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, is_exception_class
 from konik.sdk.errors import WorkflowSyntaxError
-from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.records import is_record, library_of, record_of
 
 _MOVE = "Move this into a @task"
 _WRITTEN_TIME = re.compile(r"(?:[^%]|%[%aAbBdDefFGHIjmMpRSTuUVwWyYzZ]|%-[dHIjmMS])*")
 _PARSED_TIME = re.compile(r"(?:[^%]|%[%aAbBdfHImMpSyYz])*")
 _LOCAL_NUMBER = re.compile(r"(.?[<>=^])?[-+ #\d.]*n")
 _GROUPED_FRACTION = re.compile(r"(.?[<>=^])?[-+ z#\d,_]*\.\d*[,_].?")
+_PERCENT_FIELD = re.compile(r"%(?:\([^)]*\))?[-+ #\d.*]*(.)")
+_ITERATING = frozenset("dict enumerate frozenset iter list set sorted tuple".split())
 _CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
 
 
@@ -77,7 +84,7 @@ def check(to: Translator) -> None:
         values.given = types
         for node in walker.walk(body):
             refuse = partial(_error_at, node) if isinstance(node, ir.Place) else refuse
-            for problem in (*_unsupported(node, values, to), *closed.problems(node)):
+            for problem in (*_unsupported(node, values, to), *_of_models(node, values, to), *closed.problems(node)):
                 raise _nearest_refusal(node, refuse, to)(problem)
             if (function := to.module.functions.get(id := _called(node, values, to))) is not None:
                 given = values.of_call(node, function)
@@ -107,6 +114,8 @@ def _error_at(place: ir.Place, message: str) -> WorkflowSyntaxError:
 
 
 def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[str]:
+    for field in _format_fields(node):
+        yield from _unsupported(field, values, to)
     match node:
         case ir.Step():
             yield from _not_data("send", [each.code for each in node.arguments], values)
@@ -118,12 +127,25 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             yield from _unsupported(tree.MethodCall(value, "strftime", [text]), values, to)
         case tree.FormatField(_, _, str(text)) if _LOCAL_NUMBER.fullmatch(text):
             yield "a run has no locale for the format `n`. Write `,` or `d`"
-        case tree.FormatField(_, _, str(text)) | tree.BuiltInCall("format", [_, str(text)]) if (
-            _GROUPED_FRACTION.fullmatch(text)
-        ):
+        case tree.FormatField(_, _, str(text)) if _GROUPED_FRACTION.fullmatch(text):
             yield f"a run cannot group the digits of a fraction. {_MOVE}"
         case tree.BinaryOp("^", left, right) if _is_counter(left, values) and _is_counter(right, values):
             yield "a run has no `^` for counters. Write (a - b) | (b - a)"
+        case tree.Compare("<" | "<=" | ">" | ">=", left, right) if _is_counter(left, values) and _is_counter(
+            right, values
+        ):
+            yield "a run cannot order counters. Write `not a - b` for a <= b"
+        case tree.Compare("in" | "not in", item, tree.ClassObject(id)) if values.type_of(item) is int:
+            if any(issubclass(kind, enum.Flag) for kind, own in to.module.class_ids.items() if own == id):
+                yield f"a run cannot look for a number in a flag class. {_MOVE}"
+        case tree.BuiltInCall("decimal.Decimal", [tree.TupleDisplay()]):
+            yield "a run cannot make a Decimal from a tuple. Pass a string, or use .scaleb()"
+        case tree.BuiltInCall("pow", [base, _, modulus]) if values.type_of(base) is Decimal and modulus is not None:
+            yield "a run has no pow() with a modulus for a Decimal. Write int(…) around it"
+        case tree.BinaryOp("%", str(text)) if "c" in _PERCENT_FIELD.findall(text):
+            yield "a run has no format %c. Write %s with chr(…)"
+        case tree.BuiltInCall("bytes" | "str", [_, str(), *_] as given, named):
+            yield from _of_codecs([*given[1:], *named.values()])
         case tree.BuiltInCall("bytes.fromhex", [value]) if (
             isinstance(value, tree.Bytes) or values.type_of(value) is bytes
         ):
@@ -145,17 +167,87 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
         case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]):
             if "%d" in (fields := re.findall("%.", text)) and "%y" not in map(str.lower, fields):
                 yield f"Python parses no day without a year. Add a year to the string, and %Y to {text!r}"
-        case tree.BuiltInCall("datetime.datetime.fromtimestamp", [_], named) if not named:
+        case tree.BuiltInCall("datetime.datetime.fromtimestamp", [_] | [_, None], named) if named in ({}, {"tz": None}):
             yield "a run has no local time zone. Write fromtimestamp(…, UTC)"
         case tree.MethodCall(value, "timestamp" | "astimezone" as name):
             if any(map(ir.is_naive_datetime, values.origins(value, None, set()))):
                 yield f"a run has no local time zone for a naive datetime. Write .replace(tzinfo=UTC) before .{name}()"
         case tree.MethodCall(value, "encode" | "decode", given, named) if values.type_of(value) in (str, bytes):
-            for each in (*given, *named.values()):
-                if isinstance(each, str) and not _CODEC.fullmatch(re.sub("[-_]", "", each.lower())):
-                    yield f"a run cannot encode or decode with {each!r}. {_MOVE}"
+            yield from _of_codecs([*given, *named.values()])
         case _:
             pass
+
+
+def _format_fields(node: tree.Node) -> Iterator[tree.FormatField]:
+    """Yields the fields that an f-string would have in place of `format(…)` or `"…".format(…)`."""
+    match node:
+        case tree.BuiltInCall("format", [value, str(text)]):
+            yield tree.FormatField(value, None, text)
+        case tree.MethodCall(str(template), "format", given, named) if not walker.contains(given, tree.Star):
+            numbers = itertools.count()
+            arguments = {str(number): value for number, value in enumerate(given)} | dict(named)
+            with suppress(ValueError):  # The run raises it, as Python does.
+                for _, name, text, conversion in Formatter().parse(template):
+                    if text and "{" in text:
+                        return
+                    key = str(next(numbers)) if name == "" else name
+                    if key in arguments and text and not conversion:
+                        yield tree.FormatField(arguments[key], None, text)
+        case _:
+            pass
+
+
+def _of_codecs(arguments: list[tree.Expression]) -> Iterator[str]:
+    for name in arguments:
+        if isinstance(name, str) and not _CODEC.fullmatch(re.sub("[-_]", "", name.lower())):
+            yield f"a run cannot encode or decode with {name!r}. {_MOVE}"
+
+
+def _of_models(node: tree.Node, values: Values, to: Translator) -> Iterator[str]:
+    match node:
+        case tree.MethodCall(owner, "model_dump" | "model_dump_json", _, named) if not _called(node, values, to):
+            if model := _model_of(owner, values):
+                yield from _of_dump(model, named, to)
+        case tree.BuiltInCall(name, [value]) if name in _ITERATING:
+            yield from _of_iteration(_model_of(value, values))
+        case ir.For(_, value) | tree.ForClause(_, value) | tree.Star(value):
+            yield from _of_iteration(_model_of(value, values))
+        case _:
+            pass
+
+
+def _model_of(code: walker.Code, values: Values) -> type | None:
+    kind = class_of(values.type_of(code))
+    return kind if is_record(kind) and library_of(kind) == "pydantic" else None
+
+
+def _of_iteration(model: type | None) -> Iterator[str]:
+    if model is not None:
+        yield f"a run cannot iterate over a {model.__name__}. Use its fields, or .model_dump().items()"
+
+
+def _of_dump(model: type, named: Mapping[str, tree.Expression], to: Translator) -> Iterator[str]:
+    def entry(kind: type) -> Mapping[str, object]:
+        return to.module.classes.get(to.module.class_ids.get(kind, ""), {})
+
+    for kind in walker.closure([model], _required_records):
+        if entry(kind).get("dump_hook"):
+            yield (
+                f"a workflow cannot dump a {kind.__name__}, because it has serialize_by_alias, a serializer, or a "
+                "field whose class has subclasses. Use the fields directly, or move this into a @task"
+            )
+    selections = [named.get("include"), named.get("exclude")]
+    if any(isinstance(selection, tree.DictDisplay) for selection in selections):
+        yield "a run takes only a set of names for include= and exclude=. Dump the inner model separately"
+    if entry(model).get("root") and any(isinstance(selection, tree.Display) for selection in selections):
+        yield f"a run cannot dump a part of the root model {model.__name__}. Select from its .root"
+    if named.get("mode") == "json" and named.get("exclude_none") is True:
+        yield "a run cannot dump with both mode='json' and exclude_none. Leave out the None values in a comprehension"
+
+
+def _required_records(kind: type) -> list[type]:
+    """The classes of the fields that have a record in every instance."""
+    return [field.type for field in record_of(kind).fields.values() if is_record(field.type)]
 
 
 def _is_counter(code: walker.Code, values: Values) -> bool:
