@@ -30,7 +30,7 @@ SECRET = Sensitivity(None, True)
 _UNCAUGHT = Sensitivity(None, True)
 """Like `SECRET`, for a business error with masked content that the `except` clause does not name."""
 
-Path = tuple[int, ...]
+Path = tuple[int | str, ...]
 EACH: Final = -1
 """In a path, it stands for each item that a loop gets."""
 Refuse = Callable[[str], WorkflowSyntaxError]

@@ -143,6 +143,9 @@ async def flow(given: str, card: Masked[str], claim: Claim, claims: list[Claim],
 """
 
 
+CARDS = "cards: list[Masked[str]] = [card]\n"
+
+
 def program(body):
     return module_of(PROGRAM.format(textwrap.indent(body, "    ")))
 
@@ -168,6 +171,16 @@ def refusal_of(body):
         ("(one, two), three = (given, card), given; both = (card, three); return one + both[1]", "publicpublic"),
         ("found = logins()\nfor user, token in found: return user", "ada"),
         ("return pair.user + row['name']", "adaada"),
+        (f"{CARDS}for name, it in zip([given], cards): charge(it); return name", "public"),
+        (f"{CARDS}for at, (name, it) in enumerate(zip([given], cards), 1): return f'{{at}} {{name}}'", "1 public"),
+        (f"{CARDS}return str([name for name, _ in zip([given], cards, strict=True)])", "['public']"),
+        (f"{CARDS}pairs = list(zip([given], cards)); return pairs[0][0]", "public"),
+        (f"{CARDS}for name in dict(zip([given], cards)): return name", "public"),
+        ("for name, it in [(given, card), ('b', card)]: charge(it); return name", "public"),
+        ("it = {'name': given, 'card': card}; charge(it['card']); return it['name'] + it.get('x', '')", "public"),
+        ("it = dict(to={'name': given, 'card': card}); return it['to']['name']", "public"),
+        ("rows = [{'name': it.name, 'iban': it.iban} for it in claims]; return [it['name'] for it in rows][0]", "ada"),
+        ("by = {it.name: it.iban for it in claims}\nfor name, iban in by.items(): return name", "ada"),
         ("by = {it.name: it for it in claims}; return str([list(by), sorted(by.keys())])", "[['ada'], ['ada']]"),
         ("by: dict[str, Claim] = {given: claim}; same = by; return ' '.join(sorted(same))", "public"),
         ("by = {it.name: it.iban for it in claims}\nfor name in by: return name", "ada"),
@@ -319,6 +332,49 @@ def test_an_imported_constant_keeps_its_mask(read, monkeypatch):
 )
 def test_a_marker_on_a_handler_is_refused_unless_its_event_has_it(signature):
     assert "has no effect" in refusal_of(f"@interrupt(asked)\ndef on_asked{signature}: return ''").msg
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        f"{CARDS}for name, it in zip([given], cards): return it",
+        f"{CARDS}for name, it in zip(*[cards, [given]]): return name",
+        f"{CARDS}for name, it in zip(*zip([given], cards)): return name",
+        f"{CARDS}for both in zip([given], cards): return str(both)",
+        f"{CARDS}for at, it in enumerate(cards): return it",
+        f"{CARDS}for _, name in sorted(zip(cards, [given])): return name",
+        f"{CARDS}return str([name for name, it in zip([given], cards) if it < '5'])",
+        f"{CARDS}return dict(zip([given], cards))['public']",
+        "for at, _ in enumerate(card): stage(str(at))",
+        "for at, _ in enumerate([given], int(card)): stage(str(at))",
+        "digits = list(card); return str([1 for _ in digits])",
+        "return str([at for at, _ in zip(range(99), card)])",
+        "both = [given, card]; both.reverse(); return both[0]",
+        "both = [(given, card), (card, given)]; return both[1][0]",
+        "both = [*[(card, given)]]; return both[0][0]",
+        "both = [[given, card]]; return both[0][0]",
+        "it = {'name': given, 'card': card}; return it['card']",
+        "it = {'name': given, 'card': card}; return it[given]",
+        "it = {'name': given, 'card': card}; return it.get('x', card)",
+        "it = {'name': given, 'card': card}; return str(it)",
+        "it = {'name': given, given: card}; return it['name']",
+        "it = {'name': given, **{'name': card}}; return it['name']",
+        "it = dict(name=given, **{'card': card}); return it['card']",
+        "it = {**{'one': claim}}; return str(it['one'])",
+        "it = {1: given, True: card}; return it[1]",
+        "it = {-1: card, -2: given}; return it[-1]",
+        "it = {'name': given, 'card': card}; it['name'] = it['card']; return it['name']",
+        "it = {'name': given, 'card': card}; same = it; same.update(name=card); return it['name']",
+        "it = {'name': given, 'card': card}; it |= {'name': card}; return it['name']",
+        "it = {'all': [], 'card': card}; it['all'].append(card); return it['all'][0]",
+        "it = {'name': given, 'card': card}\nfor key, value in it.items(): return value",
+        "for key, value in {card: given}.items(): return key",
+        "it: Masked[dict[str, str]] = {'name': card}; return it['name']",
+        "for name, _ in [log_in_secretly()]: return name",
+    ],
+)
+def test_a_secret_beside_a_plain_value_is_still_refused(body):
+    assert "readers would see masked data" in refusal_of(body).msg
 
 
 def test_a_mask_without_its_type_is_refused():

@@ -7,7 +7,7 @@ analysis of the same flows tells a record with masked fields from a secret, and 
 import enum
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import Final, TypeVar, get_args, get_origin, is_typeddict
+from typing import Final, TypeGuard, TypeVar, get_args, get_origin, is_typeddict
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
@@ -26,9 +26,14 @@ _KEEPING_FUNCTIONS: Final = frozenset(
 _KEEPING_METHODS: Final = frozenset("copy get items keys model_copy pop popitem popleft setdefault values".split())
 """These functions and methods pass records on without reading their fields."""
 _ITERATING_FUNCTIONS: Final = frozenset("frozenset list reversed set sorted tuple".split())
+_REPEATING_FUNCTIONS: Final = frozenset("iter list reversed tuple".split())
+"""They give the items of their argument, in an order that does not depend on the items."""
 
-_ALIASES_MAX: Final = 3
-"""An item of a tuple is followed through this many variables. Beyond them, it counts as masked like its neighbours."""
+_VALUE: Final = -2
+"""In a path, it stands for each value of a dict."""
+
+_ALIASES_MAX: Final = 4
+"""An item is followed through this many variables. Beyond them, it counts as masked like its neighbours."""
 
 _CAUGHT: Final = ", because a caught exception can quote the masked data of its `try` block, or of a step in that"
 
@@ -72,14 +77,22 @@ def _has_items(annotation: object, kinds: tuple[type, ...] = (tuple, list)) -> b
     return origin in kinds
 
 
+def _is_collection(annotation: object) -> bool:
+    return _has_items(annotation, (tuple, list, dict))
+
+
+def _is_index(index: int | str, items: Sequence[object]) -> TypeGuard[int]:
+    return index in range(len(items))
+
+
 def _level_of_item(annotation: Annotation, path: Path) -> Level:
     for index in path:
         items = get_args(annotation)
         if _has_items(annotation, (list,)):
             annotation = items[0]
-        elif _has_items(annotation, (dict,)) and index == EACH:  # A loop gets only the keys.
-            annotation = items[0]
-        elif _has_items(annotation, (tuple,)) and ... not in items and index in range(len(items)):
+        elif _has_items(annotation, (dict,)):
+            annotation = items[0] if index == EACH else items[1]  # A loop gets only the keys.
+        elif _has_items(annotation, (tuple,)) and ... not in items and _is_index(index, items):
             annotation = items[index]
         else:
             break
@@ -186,26 +199,110 @@ class _Levels:
         return self._of_item(flow.value, (*flow.path, *path))
 
     def _of_item(self, code: walker.Code, path: Path) -> Level:
-        """An item of a tuple can be plain although its neighbour is a secret."""
+        """An item of a tuple or a dict can be plain although its neighbour is a secret."""
         if not (level := self.of(code)) or not path:
             return level
+        index, rest = path[0], path[1:]
         match code:
             case ir.Sensitivity(ir.Output(keeps_secrets=False) as output):
                 return _level_of_item(output.annotation, path)
-            case tree.TupleDisplay(items) if path[0] in range(len(items)) and not walker.contains(items, tree.Star):
-                return self._of_item(items[path[0]], path[1:])
-            case tree.DictDisplay(pairs) if path[0] == EACH:
-                return self._highest(pair.key for pair in pairs)
-            case tree.Comprehension("dict", tree.Pair(key), clauses) if path[0] == EACH:
-                return self.of(tree.Comprehension("list", key, clauses))
-            case ir.Variable() if self._depth < _ALIASES_MAX and _has_items(code.type, (tuple, list, dict)):
-                self._depth += 1
-                assigned = [self._assigned(each, path) for each in self._assignments if each.variable is code]
-                self._depth -= 1
-                declared = _level_of_item(code.type, path) if code in self._masking.declared else Level.PLAIN
-                return max(declared, self._unassigned.get(code, Level.PLAIN), *assigned)
+            case ir.Variable() if self._depth < _ALIASES_MAX:
+                return min(level, self._of_variable_item(code, path))
+            case tree.TupleDisplay(items) if _is_index(index, items) and not walker.contains(items, tree.Star):
+                return self._of_item(items[index], rest)
+            case tree.TupleDisplay(items) | tree.ListDisplay(items):  # A list can be reordered in place.
+                return max((self._of_item(item, rest) for item in items), default=Level.PLAIN)
+            case tree.DictDisplay(pairs):
+                return max((self._of_entry(pair, path) for pair in pairs), default=Level.PLAIN)
+            case tree.Comprehension("dict", tree.Pair() as pair, clauses):
+                return max(self._of_entry(pair, path), self._of_clauses(clauses))
+            case tree.Comprehension("list" | "generator", element, clauses):
+                return max(self._of_item(element, rest), self._of_clauses(clauses))
+            case tree.Item(owner, str(key) | int(key)) if isinstance(key, str) or key >= 0:
+                return min(level, self._of_item(owner, (key, *path)))
+            case tree.BuiltInCall() | tree.MethodCall() if not self._masking.called(code):
+                return level if (found := self._of_built_item(code, index, rest)) is None else found
             case _:
                 return level
+
+    def _of_variable_item(self, variable: ir.Variable, path: Path) -> Level:
+        self._depth += 1
+        assigned = [self._assigned(flow, path) for flow in self._assignments if flow.variable is variable]
+        self._depth -= 1
+        declared = self._declared(variable)
+        if declared and _is_collection(variable.type):
+            declared = _level_of_item(variable.type, path)
+        return max(declared, self._unassigned.get(variable, Level.PLAIN), *assigned)
+
+    def _of_entry(self, pair: tree.Pair, path: Path) -> Level:
+        """What one entry of a dict adds to the level of the item at the path."""
+        if isinstance(pair.key, tree.Star):
+            return self._of_item(pair.key.value, path)
+        if path[0] == EACH:
+            return self.of(pair.key)
+        if path[0] != _VALUE and isinstance(pair.key, str | int) and pair.key != path[0]:
+            return Level.PLAIN
+        return max(self._tested(pair.key), self._of_item(pair.value, path[1:]))
+
+    def _of_built_item(self, call: tree.BuiltInCall | tree.MethodCall, index: int | str, rest: Path) -> Level | None:
+        """Returns None unless the call only arranges the items of its arguments."""
+        if any(isinstance(argument, tree.Star) for argument in call.arguments):
+            return None
+        match call, rest:
+            case tree.BuiltInCall("zip", iterables), (position, *inner) if _is_index(position, iterables):
+                return self._of_item(iterables[position], (EACH, *inner))
+            case tree.BuiltInCall("enumerate", [iterable, *start], keywords), (0, *_):
+                return max(self._of_length(iterable), self._computed([start, keywords]))
+            case tree.BuiltInCall("enumerate", [iterable, *_]), (1, *inner):
+                return self._of_item(iterable, (EACH, *inner))
+            case tree.BuiltInCall(name, [iterable]), _ if name in _REPEATING_FUNCTIONS:
+                return self._of_item(iterable, (EACH, *rest))
+            case tree.BuiltInCall("dict", [], keywords), _ if not walker.contains(keywords, tree.Star):
+                pairs = [tree.Pair(key, value) for key, value in keywords.items()]
+                return self._of_item(tree.DictDisplay(pairs), (index, *rest))
+            case tree.BuiltInCall("dict", [tree.BuiltInCall("zip", [keys, _])], keywords), () if not keywords:
+                return self._of_item(keys, (EACH,)) if index == EACH else None
+            case tree.MethodCall(owner, "items", []), (0 | 1 as position, *inner):
+                return self._of_item(owner, (_VALUE if position else EACH, *inner))
+            case tree.MethodCall(owner, "values", []), _:
+                return self._of_item(owner, (_VALUE, *rest))
+            case _:
+                return None
+
+    def _of_length(self, iterable: walker.Code) -> Level:
+        """A list of secrets has a plain length. The length of a secret is a secret."""
+        if not (level := self._tested(iterable)):
+            return level
+        match iterable:
+            case ir.Variable() if self._depth < _ALIASES_MAX and not self._may_be_secret_whole(iterable):
+                flows = [flow for flow in self._assignments if flow.variable is iterable]
+                self._depth += 1
+                levels = [self._of_length(flow.value) if flow.path == () else level for flow in flows]
+                self._depth -= 1
+                return max(levels, default=Level.PLAIN)
+            case ir.Sensitivity(ir.Output(keeps_secrets=False) as output) if _is_collection(output.annotation):
+                return Level.PLAIN
+            case ir.Sensitivity(tree.Attribute(owner)) if _is_collection(self._workflow.type_of(iterable)):
+                return self._tested(owner)
+            case tree.BuiltInCall(name, [*iterables]) if name in ("zip", "enumerate", *_REPEATING_FUNCTIONS):
+                return max(map(self._of_length, iterables), default=level)
+            case tree.MethodCall(owner, "items" | "keys" | "values", []) if not self._masking.called(iterable):
+                return self._of_length(owner)
+            case tree.ListDisplay(items) | tree.TupleDisplay(items) if not walker.contains(items, tree.Star):
+                return Level.PLAIN
+            case tree.Comprehension("list" | "generator", _, clauses):
+                return self._of_clauses(clauses)
+            case _:
+                return level
+
+    def _may_be_secret_whole(self, variable: ir.Variable) -> bool:
+        """Whether its type or a mutation, and not only an assignment, can make its length a secret."""
+        is_declared = self._declared(variable) is Level.SECRET and not _is_collection(variable.type)
+        return is_declared or self._unassigned.get(variable) is Level.SECRET
+
+    def _of_clauses(self, clauses: Sequence[tree.ForClause]) -> Level:
+        """The level of the number of items that a comprehension has."""
+        return max(max(self._of_length(clause.iterable), self._tested(clause.conditions)) for clause in clauses)
 
     def _mutate(self, flow: Flow) -> None:
         if flow.is_rough or not (level := self.of(flow.value)):
@@ -279,6 +376,10 @@ class _Levels:
                 return level_of_type(items[key])
             case tree.Item(owner, int(index)) if index >= 0:
                 return self._of_item(owner, (index,))
+            case tree.Item(owner, str(key)):
+                return self._of_item(owner, (key,))
+            case tree.MethodCall(owner, "get", [str(key), *default]):
+                return max(self._of_item(owner, (key,)), self._highest(default))
             case tree.Item(owner, index):
                 return max(self.of(owner), self._computed(index))
             case tree.Let(_, value) | tree.LambdaExpression(_, value):
@@ -286,7 +387,7 @@ class _Levels:
             case tree.Choose(test, then, otherwise):
                 return max(self._tested(test), self.of([then, otherwise]))
             case tree.Comprehension(_, element, clauses):
-                return max(self.of(element), self._tested([[each.iterable, each.conditions] for each in clauses]))
+                return max(self.of(element), self._of_clauses(clauses))
             case tree.BuiltInCall("map", [tree.LambdaExpression() as function, *iterables]):
                 return max(self.of(function), self._tested(iterables))
             case tree.BuiltInCall("len" | "bool") | tree.UnaryOp("not") | tree.Compare("is" | "is not"):
