@@ -62,6 +62,25 @@ class AutomaticValidation(Validation):
     workflow: str
 
 
+class Construction(Validation):
+    """A task that the compiler adds where a workflow builds a pydantic model whose validation needs Python."""
+
+    key: object
+    """The calls of one workflow share the task if this is equal."""
+
+
+def construction_task(model: Any, given: Any, workflow: str, name: str) -> Construction:
+    def build(data: Any) -> Any:
+        """Builds a model with its own validators."""
+        if isinstance(data, ValueConversionError):
+            raise ValueError(_reason(data, given))
+        return model.model_validate(data)
+
+    build.__annotations__ = {"data": given, "return": model}
+    # As in Python, the workflow gets any exception of a validator at once.
+    return Construction(build, f"{workflow}-build-{_words(name)}".rstrip("-")).options(non_retryable=[Exception])
+
+
 @cache
 def task_for(kind: type) -> Validation:
     name = prefixed(kind, f"validate-{_words(kind.__name__)}".rstrip("-"))

@@ -97,9 +97,9 @@ def test_keywords_are_checked_in_pythons_order_and_words(call):
     assert_same(flow, [(row,) for row in rows])
 
 
-@pytest.mark.parametrize(("call", "message"), [("Checked(**row)", "known"), ("Validated(**row)", "pydantic dataclass")])
-def test_a_class_that_a_run_cannot_validate_is_refused(call, message):
-    assert_refused(flow_of(PRELUDE, "row: dict", f"return repr({call})"), call, message)
+def test_a_class_that_a_run_cannot_validate_is_refused():
+    call = "Validated(**row)"
+    assert_refused(flow_of(PRELUDE, "row: dict", f"return repr({call})"), call, "pydantic dataclass")
 
 
 @task

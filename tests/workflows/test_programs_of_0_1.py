@@ -430,11 +430,16 @@ def different_each_time() -> int:
 
 @pytest.mark.parametrize(
     ("function", "reason"),
-    [(of_the_run, "runs the validator with_fee"), (invalid, "multiple of 12"), (different_each_time, "cannot store")],
+    [(invalid, "multiple of 12"), (different_each_time, "cannot store")],
 )
 def test_other_such_objects_are_refused_with_their_line(function, reason):
     with pytest.raises(WorkflowSyntaxError, match=reason):
         workflow(function).compile()
+
+
+def test_a_worker_builds_such_a_model_from_values_of_the_run():
+    flow = workflow(of_the_run)
+    assert Cluster(flow).start(flow, 300).result == of_the_run(300)
 
 
 @workflow

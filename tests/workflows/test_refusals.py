@@ -128,7 +128,7 @@ REFUSED = [
     ("order.save()", 'open("orders.txt")', "does I/O"),
     ("forever(1)", "forever(n + 1)", "Write a loop"),
     ("cached(1)", "cached(1)", "Move it into a @task"),
-    ("Checked(n=charge(order))", "Checked(n=charge(order))", "runs the validator is_even"),
+    ("Checked.model_validate({}, strict=True)", "Checked.model_validate({}, strict=True)", "Move it into a @task"),
     ("raise Counted(3)", "Counted(3)", "has its own __new__"),
     ("order.costumer", "order.costumer", "Order has no attribute 'costumer'"),
     ("order.customer.expandtabs()", "order.customer.expandtabs()", "does not support .expandtabs() of str"),

@@ -195,6 +195,8 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return logs.call_standard(called.__name__, node, to)
     if logs.is_get_logger(called):
         return logs.get_logger(node, to)
+    if function is _model_validate() and isinstance(receiver, type):
+        return unpacked_keywords.model_validate(receiver, node, to)
     if isinstance(called, typing.NewType):
         (value,) = _exactly(1, node, to)
         return value
@@ -225,6 +227,12 @@ def _is_helpers_parameter(node: ast.expr, to: Translator) -> bool:
     """A helper may test its optional callback in ways that the compiler does not follow, such as an early return."""
     helpers = to.context.calls[1:]
     return isinstance(node, ast.Name) and any(node.id in parameters_of(helper.tree) for helper in helpers)
+
+
+def _model_validate() -> object:
+    """The function of pydantic's class method. None unless the program has imported pydantic's models."""
+    models = sys.modules.get("pydantic.main")
+    return models and models.BaseModel.model_validate.__func__
 
 
 def _django_now(node: ast.Call, to: Translator) -> Operand:

@@ -18,6 +18,7 @@ from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.functions import call_function
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
 from konik.sdk.compiler.constructs.common.refusals import READS_ENVIRONMENT
+from konik.sdk.compiler.constructs.python import validated_models
 from konik.sdk.compiler.constructs.python.options import add_default, default_of
 from konik.sdk.compiler.constructs.steps.tasks import passed
 from konik.sdk.compiler.source import signature_of
@@ -63,6 +64,8 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     if make is None and not members.keys() & CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
         return _pydantic_dataclass(kind, validation, arguments, node, to)
     if record.validator not in (None, *POST_INIT) or members.keys() & CUSTOM_CONSTRUCTION:
+        if make is None and validated_models.can_build(kind) and not arguments.positional:
+            return validated_models.from_keywords(kind, arguments.keywords, node, to)
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if library_of(kind) != "pydantic" and (unstored := init_vars(kind)):
@@ -70,6 +73,9 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     given = _given(kind, arguments, node, to)
     check_envelopes(kind, given, node, to)
+    if make is None and validated_models.can_build(kind) and not arguments.positional:
+        if any(validated_models.converts_dict(type_of(each), record.fields[name].type) for name, each in given.items()):
+            return validated_models.from_keywords(kind, arguments.keywords, node, to)
     if make is not None and library_of(kind) == "pydantic" and _needs_pydantic(make, given):
         return _built_now(make, kind, to.refuse(node, f"only a @task can build this {kind.__name__}"), node, to)
     for name, operand in given.items():

@@ -7,16 +7,18 @@ from typing import Any
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import config_of, differences
-from konik.sdk.compiler.constructs.common.arguments import Arguments
-from konik.sdk.compiler.constructs.python import records
+from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
+from konik.sdk.compiler.constructs.python import records, validated_models
 from konik.sdk.compiler.constructs.python.operators import arguments_with_dicts
 from konik.sdk.compiler.constructs.python.options import default_of
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translation.module import own_members
-from konik.sdk.compiler.translation.operands import Computed, Operand
+from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import Operation
-from konik.sdk.values.records import library_of, record_of, validation_of
+from konik.sdk.compiler.types import class_of
+from konik.sdk.values.annotations import may_be_none
+from konik.sdk.values.records import Field, library_of, record_of, validation_of
 
 _BY_NAME = 'Name each argument, as in `name=row["name"]`, or build it in a @task'
 
@@ -66,19 +68,44 @@ def _record(kind: type, positional: list[Operand], entries: list[tree.Pair], nod
     return Computed(ir.last_of(*first, to.code(made, node)), kind)
 
 
-def _model(kind: Any, keywords: tree.Expression, node: ast.Call, to: Translator) -> Operand:
+def model_validate(kind: Any, node: ast.Call, to: Translator) -> Operand:
+    """`Model.model_validate(data)`. A run builds a plain model from a dict itself, and a worker builds any other."""
+    if len(node.args) != 1 or node.keywords or not validated_models.can_build(kind):
+        raise to.refuse(node, f"a workflow cannot call {ast.unparse(node.func)}() in this way. Move it into a @task")
+    (data,) = arguments_of(node, to)
+    is_dict = class_of(type_of(data)) is dict and not may_be_none(type_of(data))
+    needs_python = _obstacles(kind) or validated_models.inside(kind)
+    if not is_dict or needs_python or any(map(_conversion_problem, record_of(kind).fields.values())):
+        return validated_models.from_value(kind, data, node, to)
+    entries = [tree.Pair(tree.Star(to.code(data, node)), None)]
+    return _model(kind, tree.Keywords(kind.__name__, entries, None), node, to)
+
+
+def _conversion_problem(field: Field) -> str | None:
+    return records.conversion_problem(Computed(None, dict), field)
+
+
+def _obstacles(kind: Any) -> list[str]:
+    """The reasons for which a run cannot build the model from a dict."""
     record = record_of(kind)
     causes = [each.cause for each in differences(kind) if Operation.CONSTRUCTION in each.operations]
     causes += [record.validator] if record.validator else []
     causes += sorted(dict(own_members(kind)).keys() & records.CUSTOM_CONSTRUCTION)
     causes += ["a root"] if kind.__pydantic_root_model__ else []
     causes += ["an AliasPath" for name in kind.model_fields for path in records.alias_paths(kind, name) if path[1:]]
-    for cause in causes:
+    return causes
+
+
+def _model(kind: Any, keywords: tree.Expression, node: ast.Call, to: Translator) -> Operand:
+    record = record_of(kind)
+    if record.validator and validated_models.can_build(kind) and not kind.__pydantic_root_model__:
+        return validated_models.from_value(kind, Computed(keywords), node, to)
+    for cause in _obstacles(kind):
         raise to.refuse(node, f"a workflow cannot build a {kind.__name__}, which has {cause}. Build it in a @task")
     to.use(Operation.CONSTRUCTION, node, kind)
     id, fields = to.class_id(kind, node), dict[str, tree.ModelField]()
     for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):
-        if (misfit := records.conversion_problem(Computed(None, dict), field)) is not None:
+        if (misfit := _conversion_problem(field)) is not None:
             raise to.refuse(node, f"{misfit}. {_BY_NAME}")
         default = {} if field.is_required else records.model_default(kind, field, described, node, to)
         fields[field.name] = tree.ModelField(records.keywords_of(kind, field.name), list(default.values()))

@@ -243,7 +243,7 @@ def output(
 def call_task(called: Task[Any] | Configured, node: ast.Call, to: Translator) -> Operand:
     arguments = task_arguments(node, to, task=called.task if isinstance(called, Configured) else called)
     call = task_call(called, arguments, node, to)
-    result, task = _step(call, node, to), call.configured.task
+    result, task = task_step(call, node, to), call.configured.task
     return validated(result, task.returns, Arrival.RESULT, task.name, node, to) if is_stub(task) else result
 
 
@@ -252,7 +252,7 @@ def validate(node: ast.Call, to: Translator) -> Operand:
     given = bind(inspect.signature(validation.validate), arguments, node, to)["value"]
     if not is_record(kind := class_of(type_of(given))):
         raise to.refuse(node, validation.RECORDS_ONLY)
-    return _step(task_call(validation.task_for(kind), arguments, node, to), node, to)
+    return task_step(task_call(validation.task_for(kind), arguments, node, to), node, to)
 
 
 def validated(value: Operand, annotation: Any, arrival: Arrival, name: str, node: ast.AST, to: Translator) -> Operand:
@@ -278,7 +278,7 @@ def _validation_task(annotation: Any, arrival: Arrival, name: str, to: Translato
     return _validation_task(annotation, arrival, f"{name}-again", to)
 
 
-def _step(call: TaskCall, node: ast.Call, to: Translator) -> Operand:
+def task_step(call: TaskCall, node: ast.AST, to: Translator) -> Operand:
     task = call.configured.task
     step = to.step(task.name, Node(task=TaskNode()), node)
     fill(step, step.node.task, call, node, to)

@@ -1,0 +1,83 @@
+"""Builds a pydantic model whose validation needs Python in a step, which a worker runs.
+
+Order(id=id, lines=lines)       step: Order.model_validate({"id": id, "lines": lines})
+"""
+
+import ast
+from typing import Any, TypedDict
+
+from konik.api.programs import tree
+from konik.sdk.compiler.constructs.common.arguments import Arguments, for_step
+from konik.sdk.compiler.constructs.steps import tasks
+from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.uses import Operation, classes_in
+from konik.sdk.compiler.types import Annotation
+from konik.sdk.language.validation import Construction, construction_task
+from konik.sdk.values import schema
+from konik.sdk.values.records import is_record, library_of, record_of
+
+_UNDECLARED_MODULES = frozenset({"builtins", "collections", "datetime", "decimal", "uuid"})
+"""Values of their classes reach a worker as they are, without a declared type."""
+
+
+def can_build(kind: type) -> bool:
+    """A worker would read the content of a `Stored` or `Sealed` argument, and store or seal it again."""
+    return library_of(kind) == "pydantic" and not schema.holds_envelope(kind)
+
+
+def inside(annotation: Annotation) -> set[type]:
+    """The models with validators that a value of this type can hold."""
+    records = filter(is_record, classes_in(annotation, Operation.DEEP_COPY))
+    return {kind for kind in records if library_of(kind) == "pydantic" and record_of(kind).validator}
+
+
+def converts_dict(given: Annotation, wanted: Annotation) -> bool:
+    """Whether pydantic certainly has to make a model with validators from a dict in the argument."""
+    given_classes = set(classes_in(given, Operation.DEEP_COPY))
+    if dict not in given_classes or dict in classes_in(wanted, Operation.COPY):
+        return False
+    return bool(inside(wanted)) and not inside(given)
+
+
+def from_keywords(kind: type, keywords: dict[str, Operand], node: ast.AST, to: Translator) -> Operand:
+    fields = {key: field.type for field in record_of(kind).fields.values() for key in (field.name, field.argument)}
+    declared = {name: _declared(type_of(value), fields.get(name)) for name, value in keywords.items()}
+    data = tree.DictDisplay([tree.Pair(name, to.code(value, node)) for name, value in keywords.items()])
+    return _step(kind, Computed(data), declared, node, to)
+
+
+def from_value(kind: type, value: Operand, node: ast.AST, to: Translator) -> Operand:
+    return _step(kind, Computed(to.code(value, node)), _declared(type_of(value), None), node, to)
+
+
+def _declared(given: Annotation, wanted: Annotation) -> Annotation:
+    """The type under which an argument travels. Plain data has none, so that only the model converts and checks it."""
+    classes = set(classes_in(given, Operation.DEEP_COPY))
+    if _needs_declaration(classes):
+        return given
+    may_be_objects = object in classes and dict not in classes
+    return wanted if may_be_objects and _needs_declaration(set(classes_in(wanted, Operation.DEEP_COPY))) else Any
+
+
+def _needs_declaration(classes: set[type]) -> bool:
+    return any(kind.__module__.partition(".")[0] not in _UNDECLARED_MODULES for kind in classes)
+
+
+def _step(kind: type, data: Computed, declared: object, node: ast.AST, to: Translator) -> Operand:
+    to.require_thread()
+    task = _task(kind, declared, kind.__name__, to)
+    return tasks.task_step(tasks.task_call(task, for_step(Arguments([data], {}), to), node, to), node, to)
+
+
+def _task(kind: type, declared: Any, name: str, to: Translator) -> Construction:
+    """`declared` is the type of the data, or a dict with the type of each keyword. Each has a task of its own."""
+    if isinstance(declared, dict) and all(each is Any for each in declared.values()):  # pyright: ignore
+        declared = Any
+    annotation = TypedDict("Keywords", declared) if isinstance(declared, dict) else declared  # type: ignore[operator]
+    task = construction_task(kind, annotation, to.name, name)
+    task.key = (kind, declared)
+    known = to.definitions.tasks.setdefault(task.name, task)
+    if isinstance(known, Construction) and known.key == task.key:
+        return known
+    return _task(kind, declared, f"{name}-again", to)
