@@ -44,7 +44,7 @@ FUNCTIONS = _table("""
     itertools.compress(data,selectors) itertools.dropwhile itertools.filterfalse itertools.groupby(iterable,key)
     itertools.islice itertools.pairwise itertools.permutations(iterable,r) itertools.product(repeat) itertools.starmap
     itertools.takewhile itertools.tee itertools.zip_longest(fillvalue)
-    copy.replace(*) konik.digest konik.from_base konik.percent_encode konik.to_base
+    copy.replace(*) frozendict(*) konik.digest konik.from_base konik.percent_encode konik.to_base
     konik.is_guest_answer
     konik.started_by
 """)
@@ -91,5 +91,6 @@ TYPES = frozenset(
     NoneType bool bytes collections.Counter collections.defaultdict datetime.date datetime.datetime datetime.time
     datetime.timedelta datetime.timezone decimal.Decimal dict enum.Enum float frozenset int list object range set str
     tuple uuid.UUID collections.abc.Mapping collections.abc.Sequence collections.deque zoneinfo.ZoneInfo
+    frozendict
     """.split()
 )

@@ -19,6 +19,8 @@ MISSING = sentinel("MISSING")
 def pair(number: int) -> list[int]:
     return [number, number]
 
+HANDLERS = frozendict(a=pair)
+
 def or_zero(number=MISSING):
     return 0 if number is MISSING else number
 
@@ -35,6 +37,18 @@ def flow(numbers: list[int], text: str):
         "def first(items: Undefined) -> Undefined:\n    return items[0]\nreturn first(numbers)",
         "return RATES['high'] + or_zero()",
         "return {numbers[0]} ^ {2}, numbers[0] ^ 3",
+        "return RATES[text]",
+        "return RATES.get(text, 0), list(RATES.items()), text in RATES, repr(RATES), repr(frozendict())",
+        "kept = frozendict(RATES, a=numbers)\npair(1)\nreturn repr(kept), kept == {**kept}, dict(kept)",
+        "rates = same = RATES\nrates |= {text: 3}\nreturn repr([rates, same, {text: 1} | rates])",
+        "return {frozendict(a=text, b=1): 1}[frozendict(b=1.0, a=text)]",
+        "return {frozendict(a=numbers): 1}",
+        "rates = frozendict(a=text)\nreturn [isinstance(rates, dict), isinstance(rates, frozendict)]",
+        "rates = frozendict(a=text)\nrates[text] = 1",
+        "rates = frozendict(a=text)\ndel rates[text]",
+        "rates = frozendict(a=text)\nrates.pop(text)",
+        "return frozendict({text: numbers})",
+        "return HANDLERS[text](1)",
         "return [*pair(number) for number in numbers if number], sorted({*text for _ in numbers})",
         "return [*pair(number) for number in parallel(numbers)]",
         "return {**{text: pair(number)} for number in parallel(numbers)}",
@@ -54,8 +68,6 @@ def test_it_gives_the_result_of_python(body):
     ("value", "reason"),
     [
         ("t'{text}'", "t-string"),
-        ("RATES[text]", "frozendict"),
-        ("frozendict(a=text)", "frozendict"),
         ("{text: 1}.get('b', MISSING)", "sentinel"),
         ("list(map(max, numbers, numbers, strict=True))", "strict"),
         ("f'{numbers[0] / 7:,.6_f}'", "fraction"),

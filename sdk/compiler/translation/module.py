@@ -157,8 +157,10 @@ class Module:
         if kind in (set, frozenset):
             items = sorted(map(self.constant, value), key=_item_order)
             return call(kind.__name__, tree.ListDisplay(items))
-        if kind in (dict, MappingProxyType, Counter):
+        if kind in (dict, MappingProxyType, Counter, frozendict):
             entries = tree.DictDisplay([tree.Pair(*map(self.constant, each)) for each in value.items()])
+            if kind is frozendict:
+                return call("frozendict", entries)
             return call("collections.Counter", entries) if kind is Counter else entries
         if kind is defaultdict:
             raise NotData("a defaultdict of the module")

@@ -31,18 +31,18 @@ from konik.statemachine.programs.values.kinds import (
     require_open,
     type_name,
 )
-from konik.statemachine.programs.values.mappings import GAP, Counter, DefaultDict, Dict, FrozenSet, Set
+from konik.statemachine.programs.values.mappings import GAP, Counter, DefaultDict, Dict, FrozenDict, FrozenSet, Set
 
 BoundMethod = Callable[[list[Value], dict[str, Value]], Value]
 
 TYPES: Final[dict[str, tuple[type, ...]]] = {
     **{kind.__name__: (kind,) for kind in (NoneType, bool, int, float, str, bytes, range, object)},
     **{f"datetime.{kind.__name__}": (kind,) for kind in (date, datetime, time, timedelta, timezone)},
-    **{kind.python_name: (kind,) for kind in (List, Tuple, Dict, Set, FrozenSet)},
+    **{kind.python_name: (kind,) for kind in (List, Tuple, Dict, FrozenDict, Set, FrozenSet)},
     "collections.Counter": (Counter,),
     "collections.defaultdict": (DefaultDict,),
     "collections.deque": (Deque,),
-    "collections.abc.Mapping": (Dict,),
+    "collections.abc.Mapping": (Dict, FrozenDict),
     "collections.abc.Sequence": (List, Tuple, Deque, str, bytes, range),
     "decimal.Decimal": (Decimal,),
     "enum.Enum": (EnumMember,),
@@ -51,7 +51,11 @@ TYPES: Final[dict[str, tuple[type, ...]]] = {
 }
 """The built-in names that `isinstance` accepts."""
 
-TYPES_SINCE: Final = {"collections.deque": version.DEQUES, "zoneinfo.ZoneInfo": version.ZONE_RULES}
+TYPES_SINCE: Final = {
+    "collections.deque": version.DEQUES,
+    "zoneinfo.ZoneInfo": version.ZONE_RULES,
+    "frozendict": version.COMMON_LIBRARY,
+}
 
 
 _OF_EVERY_ERROR: Final = frozenset(("args", "__cause__", "__class__"))
@@ -74,6 +78,8 @@ def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names
         return object in classes or any(f"exception:{name}" in names for name in value.classes)
     if names or classes != (NoneType,):
         require_open(value)
+    if type(value) is FrozenDict:
+        return FrozenDict in classes or object in classes
     return isinstance(value, classes)
 
 

@@ -29,6 +29,7 @@ from konik.statemachine.programs.values.mappings import (
     DefaultDict,
     Dict,
     DictView,
+    FrozenDict,
     FrozenSet,
     HashTable,
     Set,
@@ -149,6 +150,13 @@ def _dict(runtime: Runtime, source: Value = "", /, **keywords: Value) -> Dict:
     return result
 
 
+@function("frozendict", since=version.COMMON_LIBRARY)
+def _frozendict(runtime: Runtime, source: Value = "", /, **keywords: Value) -> Dict:
+    result = FrozenDict(runtime)
+    _update(runtime, result, source, **keywords)
+    return result
+
+
 @function("dict.fromkeys")
 def _fromkeys(runtime: Runtime, keys: Value, value: Value = None, /) -> Dict:
     return Dict(runtime, ((key, value) for key in each(runtime, keys)))
@@ -169,6 +177,7 @@ def _update(runtime: Runtime, self: Dict, source: Value = "", /, **keywords: Val
 
 
 @method("get", *_DICTS)
+@method("get", FrozenDict, since=version.COMMON_LIBRARY)
 def _get(runtime: Runtime, self: Value, key: Value, default: Value = None, /) -> Value:
     return self.get(runtime, key, default)
 
@@ -200,6 +209,7 @@ def _popitem(runtime: Runtime, self: Dict, /) -> Tuple:
 
 def _register_view(part: str) -> None:
     @method(part, *_DICTS)
+    @method(part, FrozenDict, since=version.COMMON_LIBRARY)
     def view(runtime: Runtime, self: Value, /) -> DictView:
         return DictView(runtime, self, part)
 
@@ -209,6 +219,7 @@ for _part in ("keys", "values", "items"):
 
 
 @method("copy", *_DICTS)
+@method("copy", FrozenDict, since=version.COMMON_LIBRARY)
 def copy_dict(runtime: Runtime, self: Dict, /) -> Dict:
     return operations.like(runtime, self, self.pairs(runtime))
 

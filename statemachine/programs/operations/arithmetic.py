@@ -30,7 +30,7 @@ from konik.statemachine.programs.values.kinds import (
     plain,
     type_name,
 )
-from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, Set
+from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, FrozenDict, Set
 
 OPERATORS: Final[dict[str, Callable[[Value, Value], Value]]] = {
     "+": operator.add,
@@ -149,7 +149,7 @@ def _in_place(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
         if type(b) is not Counter:
             raise unsupported(f"{symbol}= between a Counter and a {type_name(b)}")
         _update_counter(runtime, symbol, a, b)
-    elif isinstance(a, Dict) and symbol == "|":
+    elif isinstance(a, Dict) and type(a) is not FrozenDict and symbol == "|":
         containers.update_dict(runtime, a, b)
     elif type(a) is EnumMember and symbol == "*" and _cannot_repeat(runtime, a, b):
         raise type_error(f"unsupported operand type(s) for *=: '{type_name(a)}' and '{type_name(b)}'")

@@ -28,6 +28,7 @@ from konik.statemachine.programs.values.mappings import (
     DefaultDict,
     Dict,
     DictView,
+    FrozenDict,
     FrozenSet,
     HashTable,
     Set,
@@ -137,7 +138,7 @@ def _get_slice(meter: Meter, source: Sequence | str | bytes | range, part: slice
 
 def set_item(runtime: Runtime, container: Value, key: Value, value: Value) -> None:
     runtime.spend(4)
-    if isinstance(container, Dict):
+    if isinstance(container, Dict) and type(container) is not FrozenDict:
         container.put(runtime, _hashable(key), value)
     elif type(container) is Deque:
         container.items[_position(runtime, container, key, "index")] = value
@@ -164,6 +165,8 @@ def _set_slice(meter: Meter, target: List, part: slice, value: Value) -> None:
 
 
 def delete_item(runtime: Runtime, container: Value, key: Value) -> None:
+    if type(container) is FrozenDict:
+        raise mismatch("'frozendict' object does not support item deletion", container)
     if isinstance(container, Dict):
         if container.remove(runtime, _hashable(key)) is GAP and type(container) is not Counter:
             raise raised("KeyError", key)
@@ -301,5 +304,7 @@ def like(meter: Meter, model: Dict, pairs: list[tuple[Value, Value]]) -> Dict:
 
 def merge_dicts(meter: Meter, a: Dict, b: Dict) -> Dict:
     pairs = a.pairs(meter) + b.pairs(meter)
+    if type(a) is FrozenDict:
+        return FrozenDict(meter, pairs)
     model = next((operand for operand in (a, b) if isinstance(operand, DefaultDict)), None)
     return Dict(meter, pairs) if model is None else like(meter, model, pairs)

@@ -25,7 +25,7 @@ from konik.statemachine.programs.values.kinds import (
     require_open,
     type_name,
 )
-from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, FrozenSet
+from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, FrozenDict, FrozenSet
 
 _HOST_TEXT: Final = frozenset((NoneType, bool, int, float, range, Decimal, date, datetime, time, timedelta, timezone))
 _LEVEL_FRAMES: Final = 6
@@ -103,12 +103,14 @@ def _compound_repr(runtime: Runtime, value: Value, enclosing: tuple[Value, ...])
     if isinstance(value, AnySet):
         inside = "{" + listed(value.keys(runtime)) + "}" if len(value) else ""
         return f"{value.python_name}({inside})" if type(value) is FrozenSet or not inside else inside
-    if type(value) is Dict or type(value) is Counter:
+    if isinstance(value, Dict) and type(value) in (Dict, Counter, FrozenDict):
         pairs = value.pairs(runtime)
         if type(value) is Counter:
             pairs = sort(runtime, pairs, [count for _, count in pairs], reverse=True)
         inside = ", ".join([f"{to_repr(runtime, k, enclosing)}: {to_repr(runtime, v, enclosing)}" for k, v in pairs])
-        return f"{{{inside}}}" if type(value) is Dict else f"Counter({{{inside}}})" if pairs else "Counter()"
+        if type(value) is Dict:
+            return f"{{{inside}}}"
+        return f"{value.python_name}({{{inside}}})" if pairs else f"{value.python_name}()"
     if type(value) is DictView:
         pairs = value.table.pairs(runtime)
         if value.part == "items":

@@ -154,6 +154,13 @@ class Dict(HashTable):
             self.put(meter, key, value)
 
 
+class FrozenDict(Dict):
+    """It shares a dict's code for reading. In Python it is no subclass of dict."""
+
+    __slots__ = ()
+    python_name = "frozendict"
+
+
 class Counter(Dict):
     __slots__ = ()
     python_name = "Counter"
@@ -244,6 +251,8 @@ def _describe(meter: Meter, key: Value) -> str:
         return "(" + _joined(_tokens(meter, key.all()))
     if kind is FrozenSet:
         return "{" + _joined(sorted(_tokens(meter, key.keys(meter))))
+    if kind is FrozenDict:
+        return "p" + _joined(sorted(_joined(_tokens(meter, list(pair))) for pair in key.pairs(meter)))
     if kind is Record and key.cls.frozen:
         meter.has_hashed_records = True
     if kind is Record and key.cls.library == "namedtuple":

@@ -61,7 +61,7 @@ ARGUMENTS = 3, 2.5, "2026-03-01"
 FUNCTIONS = {
     "Constructors": """
         bool(n); int(x); float(n); str(n); bytes(xs); list(s); tuple(xs); dict([(n, x)]); set([n]); frozenset([n])
-        range(n); dict.fromkeys(s, n); bytes.fromhex(s[:4])""",
+        frozendict(a=n); range(n); dict.fromkeys(s, n); bytes.fromhex(s[:4])""",
     "Iterables": """
         len(s); sum(xs); min(xs); max(xs); sorted(xs); any(xs); all(xs); list(enumerate(xs)); list(zip(xs, s))
         list(map(str, xs)); list(filter(None, xs)); list(reversed(xs)); next(iter(xs))
@@ -131,6 +131,7 @@ RECEIVERS = {
     "`ZoneInfo`": ["ZoneInfo('Asia/Tokyo')"],
     "`tuple`, `range`": ["(n, 1)", "range(n)"],
     "`dict`": ["{1: n}"],
+    "`frozendict`": ["frozendict({1: n})"],
     "`Counter`": ["Counter([1, n, n])"],
     "`set`, `frozenset`": SETS,
     "`set` only": ["{n - 2}"],

@@ -31,7 +31,7 @@ READERS = frozenset({"get", "items", "keys", "values"})
 
 _FUNCTIONS_MAX = 200
 _NAME_CHARACTERS_MAX = 45
-_COLLECTIONS = (dict, MappingProxyType, list, tuple)
+_COLLECTIONS = (dict, frozendict, MappingProxyType, list, tuple)
 
 
 class Chosen:

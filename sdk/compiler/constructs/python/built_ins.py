@@ -150,9 +150,9 @@ def _use_function(call: tree.BuiltInCall, operands: list[Operand], node: ast.Cal
         _use_replacement(types[0] if types else None, list(named), node, to)
     elif name in _APPLIES:
         to.use(_APPLIES[name], node, *types[:1], keywords=list(named))
-    elif name in _HASHES_ITEMS or name == "dict":
+    elif name in _HASHES_ITEMS or name in ("dict", "frozendict"):
         items = [element_of(each) for each in types[:1]]
-        to.use(Operation.HASH, node, *(item_of(each, 0) if name == "dict" else each for each in items))
+        to.use(Operation.HASH, node, *(each if name in _HASHES_ITEMS else item_of(each, 0) for each in items))
     elif name in ("sorted", "min", "max"):
         _use_order(types if len(positional) > 1 else list(map(element_of, types)), named, node, to)
 

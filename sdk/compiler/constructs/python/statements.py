@@ -133,7 +133,8 @@ def _(node: ast.AugAssign, to: Translator) -> None:
     code = tree.InPlaceOp(symbol, old, value)
     if isinstance(node.target, ast.Name):
         # `+=` and `|=` change a list, set or dict in place, so every other name for that object sees it.
-        if {class_of(type_of(before)), class_of(type_of(added))} & {list, set, dict}:
+        kind = class_of(type_of(before))
+        if kind is not frozendict and {kind, class_of(type_of(added))} & {list, set, dict}:
             to.mutate(to.code(before, node), value, node)
         elif not is_immutable(type_of(before)):
             to.masking.on_mutation(to.code(before, node), value)

@@ -23,6 +23,7 @@ FAMILIES = {
     "deque": [f"collections.deque({each})" for each in ("", "[3, 1, 2]", "'ab', 2", "range(70)", "[[1]], 3", "(), 0")],
     "tuple": ["()", "(1,)", "(1, 2)", "('a', 'x')", "(1, [2])", "Point(1, 2)"],
     "dict": ["{}", "{'a': 1, 'b': 2}", "{1: 'x', (1, 2): [], None: 0.5}", "{i: -i for i in range(40)}"],
+    "frozendict": ["frozendict()", "frozendict({'a': 1, 2: [3]})", "frozendict(a=1)"],
     "counter": ["collections.Counter('abca')", "collections.Counter(a=-1, b=3)"],
     "defaultdict": ["collections.defaultdict(lambda: [], {'a': [1]})"],
     "set": ["set()", "{1}", "{1, 2, 3}", "{'a'}", "frozenset({2, 3})", "set(range(40))"],

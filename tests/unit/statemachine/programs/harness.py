@@ -74,7 +74,7 @@ def to_python(meter, value):
         return (set if value.python_name == "set" else frozenset)(map(of, value.keys(meter)))
     if isinstance(value, Dict):
         items = {of(key): of(item) for key, item in value.pairs(meter)}
-        kinds = {"dict": dict, "Counter": collections.Counter}
+        kinds = {"dict": dict, "frozendict": frozendict, "Counter": collections.Counter}
         return kinds.get(value.python_name, functools.partial(collections.defaultdict, None))(items)
     if isinstance(value, DictView):
         return getattr(of(value.table), value.part)()
@@ -116,7 +116,8 @@ def described(value):
     if isinstance(value, Exception):
         return name, described(value.args)
     if hasattr(value, "__iter__"):
-        return name, [described(item) for item in (value.items() if isinstance(value, dict) else value)]
+        items = value.items() if isinstance(value, dict | frozendict) else value
+        return name, [described(item) for item in items]
     return repr(value)
 
 
