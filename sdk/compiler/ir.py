@@ -145,6 +145,13 @@ class Place(tree.Statement):
 
 
 @dataclass(frozen=True)
+class Probe(Place):
+    """Lets the test kit count how often a run gets here. It stays even where no code follows."""
+
+    name: str
+
+
+@dataclass(frozen=True)
 class Argument:
     """A field of a step's node, and the expression that fills it when the thread arrives."""
 
@@ -435,6 +442,8 @@ def lowered(node: tree.Node) -> tree.Node | tree.Literal:
     match node:
         case Wrapper():
             return node.code
+        case Probe():
+            return tree.SetPlace(node.name)
         case If():
             return tree.If(node.test, node.then, node.otherwise)
         case While():

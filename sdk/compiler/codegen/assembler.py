@@ -155,7 +155,7 @@ class Assembler:
                     return tree.Local(part.name)
                 self._used[part.thread].add(part.name)
                 return tree.Var(part.name)
-            if isinstance(part, ir.Place):
+            if isinstance(part, ir.Place) and not isinstance(part, ir.Probe):
                 places.append(part)
                 return tree.SetPlace(len(places) - 1)
             return ir.lowered(part)

@@ -130,6 +130,8 @@ class _Generator:
     def _statement(self, statement: tree.Statement) -> None:
         is_shallow = not ir.blocks_of(statement)
         match statement:
+            case ir.Probe():
+                self._append(statement).place = None
             case ir.Place():
                 self._place = statement
             case tree.RaiseError():

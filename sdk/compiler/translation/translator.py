@@ -30,6 +30,7 @@ from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.source import Source, heading_of
+from konik.sdk.compiler.translation import probes
 from konik.sdk.compiler.translation.call_flows import CallFlows, Region, Regions
 from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.translation.masking import Hidden, Masking, Path, Refuse, Shown, is_masked_whole
@@ -334,11 +335,13 @@ class Translator:
             slots, start = thread.slots if thread else 0, len(self.context.block)
             try:
                 with self.within(place=self._place_of(node)):
+                    self.emit(*probes.at(self.context.scope.source, node, is_after=False))
                     self.announce()
                     is_omitted = self.omissions.has_statement(node, self.context.scope.source)
                     translated = OmittedStatement(node) if is_omitted else node
                     statement(translated, self)
                     self.envelopes.on_statement(translated, self.context.scope)
+                    self.emit(*probes.at(self.context.scope.source, node, is_after=True))
             except RecursionError:
                 raise self.refuse(node, _TOO_DEEP) from None
             except UnreadableAnnotation as error:
