@@ -7,6 +7,8 @@ import math
 import threading
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from contextvars import ContextVar
 from datetime import datetime, timedelta
 from typing import Any, Generic, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast
 from uuid import UUID
@@ -17,6 +19,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk import source_files
 from konik.sdk.arguments import require_workflow
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.calendars import CalendarOptions
@@ -40,6 +43,14 @@ R = TypeVar("R", covariant=True)
 
 STEPS_KEPT_MIN = 10
 STEPS_KEPT_MAX = 2**31 - 1
+
+_recompiled = ContextVar[set[object] | None]("recompiled", default=None)
+"""In a block of `recompiling`, the workflows that it has compiled."""
+
+
+def recompiling() -> AbstractContextManager[None]:
+    """Makes the first use of each workflow in the block compile it again, because its module may have changed."""
+    return setting(_recompiled, set())
 
 
 class WithId(WithOptions[P, R]):
@@ -114,6 +125,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         self._debug_logs = debug_logs
         self._retention = retention_policy(retention, keep_steps, hold_failures)
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
+        self._compiled: Compiled | None = None
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._call_as(None, *args, **kwargs)
@@ -121,9 +133,17 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
     def _call_as(self, id: str | None, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return cast(R, rehearsal.perform(self.function, args, kwargs, lambda: timeout(self.deadline), id))
 
-    @functools.cached_property
+    @property
     def compiled(self) -> Compiled:
         """The compiled workflow. Raises WorkflowSyntaxError for code that the cluster cannot run."""
+        recompiled = _recompiled.get()
+        if self._compiled is None or (recompiled is not None and self not in recompiled):
+            self._compiled = self._compile_function()
+            if recompiled is not None:
+                recompiled.add(self)
+        return self._compiled
+
+    def _compile_function(self) -> Compiled:
         # Imported late, because most programs only start runs and never compile.
         # Each thread has its own decimal context, and a module can set only that of the thread that imports it.
         is_own = threading.get_ident() == self._defining_thread
@@ -135,6 +155,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
                 searchable=self.searchable,
                 retention=self._retention,
                 debug_logs=self._debug_logs,
+                warned=() if self._compiled is None else self._compiled.warnings,
             )
 
     @property

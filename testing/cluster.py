@@ -1,6 +1,7 @@
 """An in-process cluster for tests. It runs workflows and their tasks synchronously, on a simulated clock."""
 
 import json
+import secrets
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -58,9 +59,10 @@ from konik.sdk.resources.schedules import (
 from konik.sdk.resources.searches import RunFilters, every_page
 from konik.sdk.resources.starts import start_one
 from konik.sdk.values.codec.times import require_aware
+from konik.sdk.workflow_function import all_with_children, recompiling
 from konik.statemachine import meta
 from konik.statemachine.security.identity import CallerIdentity
-from konik.testing import guests, no_retries
+from konik.testing import executed_lines, guests, no_retries
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock
 from konik.testing.engine import Engine
 from konik.testing.handles import Run, Schedule, id_of
@@ -79,9 +81,11 @@ _migration = Blocking(target=lambda self: self._client, runner=lambda self: self
 class Cluster:
     """Runs these workflows and tasks, and those that they call, in the test's process.
 
-    A task runs as soon as it is scheduled, with its own function or the one that `replace` has set. A failed task is
-    retried when `skip` has let its backoff pass. With `retries=False`, its first failure is final. A workflow with a
-    body stands in for a declared one of the same name.
+    A task runs as soon as it is scheduled, with its own function, its mock, or the one that `replace` has set. A failed
+    task is retried when `skip` has let its backoff pass. With `retries=False`, its first failure is final. A workflow
+    with a body stands in for a declared one of the same name.
+
+    Each cluster compiles the workflows as their modules are then, and has its own ids and idempotency keys.
 
     Its methods call the SDK's client, and raise the client's errors, such as NotFound. A command returns when the
     tasks that it has made ready have run. During a bulk job, the clock advances as it would on a cluster.
@@ -104,6 +108,7 @@ class Cluster:
         """The task calls so far, each as a tuple of the task's name and its arguments."""
         self.engine = Engine()
         """The underlying state machine, for calls that this class does not wrap."""
+        _make_unique(self.engine)
         if now is not None:
             self.engine.now_ms = int(require_aware(now).timestamp() * 1000)
         if wants_random_run_ids():
@@ -117,7 +122,14 @@ class Cluster:
         self._clock = EngineClock(self.engine, self._worker)
         self._client = EngineClient(self.engine, clock=self._clock, adapt=self._adapt, interceptors=interceptors)
         flows = [each for each in workflows if not isinstance(each, Task)]
+        self._compile(flows)
         run_blocking(self._register(flows, [*(each for each in workflows if isinstance(each, Task)), *tasks]))
+
+    def _compile(self, workflows: Iterable[object]) -> None:
+        """Compiles the workflows as their modules are now, with the real tasks in place of their mocks."""
+        functions = [flow for flow in workflows if isinstance(flow, WorkflowFunction)]
+        with self._worker.patches.lifted(flow.function for flow in functions), _compiling_again():
+            all_with_children(functions)
 
     async def _register(
         self, workflows: Sequence[WorkflowFunction[..., Any] | Workflow], tasks: Iterable[Task[Any]]
@@ -206,6 +218,7 @@ class Cluster:
                     run_blocking(register_served(self._client, [task.declared]))
             self._work()
 
+        self._compile(workflows)
         run_blocking(register_served(self._client, list(self._worker.tasks.values())))
         options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress, reason=reason)
         deploying = rollouts.deploy(self._client, workflows, options, restart_workers)
@@ -525,6 +538,19 @@ class Cluster:
     def skip(self, time: timedelta) -> None:
         """Advances the clock. Timers that become due fire in order, each at its own time."""
         self._clock.skip(time)
+
+
+@contextmanager
+def _compiling_again() -> Generator[None]:
+    """An earlier test may have compiled the same workflows under other patches."""
+    with recompiling(), executed_lines.probing():
+        yield
+
+
+def _make_unique(engine: Engine) -> None:
+    """Ids and idempotency keys derive from the secret and from the numbers of commands. Two tests must share none."""
+    engine.number = secrets.randbits(62)
+    engine.view.put(meta.SECRET_KEY, secrets.token_bytes(meta.SECRET_BYTES))
 
 
 def _options(task: Task[Any]) -> tuple[object, ...]:

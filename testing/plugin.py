@@ -1,17 +1,37 @@
-"""pytest fixtures. pytest discovers them through an entry point, and they need the `testing` extra."""
+"""pytest fixtures and hooks. pytest discovers them through an entry point. The fixtures need the `testing` extra."""
 
 import socket
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 
 import pytest
 
 lazy from konik.sdk import WorkflowFunction
+lazy from konik.sdk.workflow_function import recompiling
 lazy from konik.testing import Cluster
 
 READY = "ready"
 TRIES = 5
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_runtestloop() -> Generator[None, object, object]:
+    """Adds the lines of workflows to the coverage, before pytest-cov saves it. Each worker of xdist adds its own."""
+    try:
+        return (yield)
+    finally:
+        if (executed_lines := sys.modules.get("konik.testing.executed_lines")) is not None:  # Else no Cluster has run.
+            executed_lines.save()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Keeps from a real node the workflows that a Cluster has compiled, with its test's patches and with probes."""
+    if "konik_server" not in getattr(item, "fixturenames", ()):
+        return (yield)
+    with recompiling():
+        return (yield)
 
 
 @pytest.fixture

@@ -38,6 +38,7 @@ from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_ke
 from konik.testing import django_connections, signatures
 from konik.testing.attempts import Attempt, in_thread
 from konik.testing.engine import Endless, Engine, Refused
+from konik.testing.patches import Patches, calling
 from konik.testing.releases import Releases
 
 RESTED_MS_MAX = 15_000
@@ -59,6 +60,7 @@ class InProcessWorker:
         self.on_delivery: Callable[[ScheduledTask], Attempt | None] = self._take
         """Handles a delivered attempt."""
         self.interceptors: tuple[Interceptor, ...] = ()
+        self.patches = Patches()
         self._engine, self._on_call = engine, on_call
         self._checkpoints = _Checkpoints(engine)
         self._defined: dict[str, object] = {}
@@ -87,10 +89,7 @@ class InProcessWorker:
         """Calls `by` in place of the task's function, also if the task is registered only later."""
         if task.name not in self.tasks:
             self.serve(task)
-        replaced = copy.copy(self.tasks[task.name])
-        replaced.function, replaced.is_async = by, inspect.iscoroutinefunction(by)
-        replaced.is_marked_as_declared = False  # Its callers still have the declaration.
-        self.tasks[task.name] = replaced
+        self.tasks[task.name] = _with_function(self.tasks[task.name], by)
 
     @property
     def is_busy_elsewhere(self) -> bool:
@@ -229,6 +228,9 @@ class InProcessWorker:
         made them. One that may wait for a permit needs a thread of its own.
         """
         task = self.tasks[scheduled.task_def_id.name]
+        is_replaced = task.function is not self._defined[task.name]
+        if not is_replaced and (mock := self.patches.mock_of(task)) is not None:
+            task = _with_function(task, calling(mock, task))
         sink = self._engine.streams.sink(scheduled, functools.cache(lambda: self._run_of(scheduled)))
         self._running.append(attempt := Attempt(self._engine, scheduled, self._on_wait))
         attempt.pass_on_cancellation()
@@ -282,6 +284,13 @@ class InProcessWorker:
         with suppress(Refused):
             return cast(WfRun, self._engine.get("GetWfRun", scheduled.task_run_id.wf_run_id, WfRun))
         return None
+
+
+def _with_function(task: Task[Any], function: Callable[..., Any]) -> Task[Any]:
+    changed = copy.copy(task)
+    changed.function, changed.is_async = function, inspect.iscoroutinefunction(function)
+    changed.is_marked_as_declared = False  # Its callers still have the declaration.
+    return changed
 
 
 class _Recorded:

@@ -5,7 +5,9 @@ import os
 import signal
 import socket
 import sys
+from contextlib import suppress
 from functools import cache
+from importlib import import_module
 from importlib.machinery import PathFinder
 from importlib.util import module_from_spec
 from pathlib import Path
@@ -62,6 +64,8 @@ def pytest_configure(config):
     # A test that is named runs even if it is slow, as when its id is copied from a failure.
     if all("::" in each for each in config.args) and "-m" not in config.invocation_params.args:
         config.option.markexpr = "" if all("[" in each for each in config.args) else "not fuzz"
+    with suppress(ModuleNotFoundError):  # Some environments lack the state machine.
+        config.pluginmanager.register(import_module("tests.repeatable_kit"))
     if os.environ.get("KONIK_ORACLE") == "1":
         config.pluginmanager.import_plugin("tests.straight.plugin")
 

@@ -110,10 +110,12 @@ def compiled(
     searchable: Sequence[str] | None = None,
     retention: WorkflowRetentionPolicy | None = None,
     debug_logs: bool = False,
+    warned: Container[tuple[str, int, str]] = (),
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
 
     The compiler calls the user's objects, which may raise anything. That and its own bugs also become refusals.
+    It does not repeat the warnings in `warned`.
     """
     source, context = source_of_workflow(typing.cast(FunctionType, function)), decimal.getcontext().copy()
 
@@ -133,7 +135,8 @@ def compiled(
         result.request.retention_policy.CopyFrom(retention)
     with _refusing_crashes(source):
         for file, line, message in result.warnings:
-            warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
+            if (file, line, message) not in warned:
+                warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     return result
 
 

@@ -378,10 +378,15 @@ class Task(Generic[Function]):  # noqa: UP046
 _DEFINED = WeakValueDictionary[int, Task[Any]]()
 
 
-def tasks_named(name: str) -> list[Task[Any]]:
-    """Returns this process's definitions of a task, with and without the options of their decorators."""
+def defined_tasks() -> list[Task[Any]]:
+    """Returns this process's tasks, the oldest first, with and without the options of their decorators."""
     alive = (reference() for reference in _DEFINED.valuerefs())  # This is a copy, so other threads can define tasks.
-    return [defined for defined in alive if defined is not None and defined.name == name]
+    return [defined for defined in alive if defined is not None]
+
+
+def tasks_named(name: str) -> list[Task[Any]]:
+    """Returns this process's definitions of a task."""
+    return [defined for defined in defined_tasks() if defined.name == name]
 
 
 @dataclass(frozen=True, eq=False)
