@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
-from konik.sdk.registration.overlaps import TEXT, Overlaps, carrier_of
+from konik.sdk.registration.overlaps import TEXT, Overlaps, OverlapsInRun, carrier_of
 from konik.sdk.registration.signatures import Signature, comparable
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.type_tree import (
@@ -240,7 +240,7 @@ class _Comparison:
             case _, Checked(other):
                 return [*self._compare(written, other), _MISFIT]
             case Marked(marking, inner), Marked(wanted_marking, other) if marking == wanted_marking:
-                return self._compare(inner, other)
+                return _unseen(self._compare(inner, other))
             case (Marked(), _) | (_, Marked()):  # A reader of dicts would take an envelope for its content.
                 return [_SILENT_MISFIT if self._overlaps.exists(written, read) else _MISFIT]
             case _, "any":  # An old reader has always got plain JSON.
@@ -250,7 +250,7 @@ class _Comparison:
             case RecordRef(id), RecordRef(other_id):
                 return self._class_problems(id, other_id)
             case Opaque() as sent, Opaque() as taken if sent.carrier and taken.carrier:
-                return self._compare(carrier_of(sent), carrier_of(taken)) + _unless(sent.name == taken.name)
+                return _unseen(self._compare(carrier_of(sent), carrier_of(taken))) + _unless(sent.name == taken.name)
             case Opaque(_, carrier), _ if carrier:
                 return [*self._compare(carrier, read), _MISFIT]
             case _, Opaque(_, carrier) if carrier:
@@ -372,7 +372,7 @@ class _Comparison:
             if self.is_result and _count(given) > _count(wanted) > 1 and (not name or name not in names):
                 return self._takers(written, wanted) or [_NEW_MEMBER]
             others = (each for at, each in enumerate(wanted) if at not in found)
-            return own + self._takers(written, others)
+            return own + [_taken(written, each) for each in others if self._overlaps.exists(written, each)]
         if any(each.is_new_member for each in found[meant]):  # The reader then tries the other members.
             return found[meant] + self._takers(written, (each for at, each in enumerate(wanted) if at != meant))
         is_same = _are_same(Described.within(written, self.writer), Described.within(wanted[meant], self.reader))
@@ -383,7 +383,9 @@ class _Comparison:
         return found[meant] + [_taken(written, each) for each in rivals if each not in (*known, UNKNOWN)]
 
     def _takers(self, written: Type, members: Iterable[Type]) -> list[Problem]:
-        return [_taken(written, each) for each in members if self._overlaps.exists(written, each)]
+        """Returns a problem for each member as which a run would read a new one."""
+        overlaps = OverlapsInRun(self.writer, self.reader)
+        return [_taken(written, each) for each in members if overlaps.exists(written, each)]
 
     # Enums
 
@@ -397,7 +399,7 @@ class _Comparison:
             if not found and name in read.names:
                 yield _MISFIT
             elif not found:
-                yield from [] if read.has_hook else [self._new_member]
+                yield from [] if read.has_hook else [self._new_member if read.is_plain else _MISFIT]
             elif not is_renamed:
                 yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; keep each member's value", True)
             elif not (written.is_textual and read.is_textual):
@@ -485,6 +487,11 @@ class _Comparison:
 
 def _unless(is_fitting: bool) -> list[Problem]:
     return [] if is_fitting else [_MISFIT]
+
+
+def _unseen(found: list[Problem]) -> list[Problem]:
+    """For the inside of a value that a run only passes on. The cluster would not notice a new member there."""
+    return [each._replace(is_new_member=False) for each in found]
 
 
 def _are_same(one: Described, other: Described) -> bool:

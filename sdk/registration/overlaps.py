@@ -6,8 +6,8 @@ towards an overlap. `sdk/values/codec/unions.py` asks the same of a program's cl
 
 import pathlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import Final, override
 
 from konik.sdk.values.type_tree import (
     UNKNOWN,
@@ -19,6 +19,7 @@ from konik.sdk.values.type_tree import (
     CounterOf,
     DictOf,
     Marked,
+    Members,
     OneOf,
     Opaque,
     RecordRef,
@@ -115,6 +116,20 @@ class Overlaps:
         pairs = [(each, read.known.get(key, read.others)) for key, each in written.known.items()]
         rest = (written.others, read.others)
         return all(one is None or other is None or self.exists(one, other) for one, other in (*pairs, rest))
+
+
+class OverlapsInRun(Overlaps):
+    """For a workflow that has found no exact member. It checks less than the reader's types say."""
+
+    @override
+    def exists(self, written: Type | _Keys, read: Type | _Keys) -> bool:
+        match read:
+            case Opaque() | OneOf(members=Members(is_plain=False)):
+                return True
+            case TypedDictOf():
+                return super().exists(written, replace(read, required=[]))
+            case _:
+                return super().exists(written, read)
 
 
 def carrier_of(opaque: Opaque) -> Type:

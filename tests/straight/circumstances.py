@@ -570,6 +570,13 @@ def new_signature(site):
 
 
 @at(RUNNING, of=PYTHON)
+def new_member(site):
+    request = programs.echo.definition()
+    request.fingerprint, request.follows_revision, request.adds_members = "later", 1, True
+    site.engine.call("PutTaskDef", request)
+
+
+@at(RUNNING, of=PYTHON)
 def new_version(site):
     site.cluster.deploy(later_sequence, force=True)
     site.start()

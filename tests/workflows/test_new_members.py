@@ -6,15 +6,19 @@ import pytest
 
 from konik.sdk import DeployError
 from konik.testing import Cluster
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.workflows.shop import release
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*have the same JSON")
 
 DAY = timedelta(days=1)
 
 PROGRAM = """
+from collections import deque
 from dataclasses import dataclass
 from datetime import date, timedelta
 from enum import StrEnum
-from typing import Literal
+from typing import Literal, TypedDict
 from konik.sdk import sleep, task, undo, workflow
 
 class Status(StrEnum):
@@ -41,15 +45,15 @@ class Wallet:
 class Voucher:
     number: str
 
+class Row(TypedDict):
+    id: int
+
 @task
 def load(is_new: bool) -> {declared}:
     return {new} if is_new else {old}
 
 @task
 def release() -> None: pass
-
-@task
-def keep(text: str) -> None: pass
 
 @workflow
 def check(is_new: bool) -> str:
@@ -59,7 +63,7 @@ def check(is_new: bool) -> str:
         found = load(is_new)
     except BaseException:
         return "caught"
-    return repr(found)
+    return {shown}
 """
 
 CHANGES = {
@@ -75,9 +79,9 @@ CHANGES = {
 }
 
 
-def releases(folder, before, after, old, new):
-    first = release(PROGRAM.format(member="", declared=before, old=old, new=old), folder)
-    return first, release(PROGRAM.format(member="VOID = 'void'", declared=after, old=old, new=new), folder)
+def releases(folder, before, after, old, new, shown="repr(found)"):
+    first = release(PROGRAM.format(member="", declared=before, old=old, new=old, shown=shown), folder)
+    return first, release(PROGRAM.format(member="VOID = 'void'", declared=after, old=old, new=new, shown=shown), folder)
 
 
 @pytest.mark.parametrize("change", CHANGES)
@@ -96,11 +100,36 @@ def test_a_run_that_gets_the_member_is_held_until_it_is_migrated(tmp_path, chang
     assert cluster.calls == [("load", False), ("load", True)]
 
 
+def test_so_is_a_run_of_a_stored_program(tmp_path):
+    old, new = releases(tmp_path, *CHANGES["field"])
+    cluster = cluster_of_version(8)
+    with sdk_of_any_version(fingerprint_suffix="8"):
+        cluster.deploy(old.check)
+        run = cluster.start(old.check, True)
+    activate(cluster, 9)
+    cluster.deploy(new.check)
+    cluster.skip(DAY)
+    assert run.is_held and cluster.migrate(new.check).moved == 1
+    assert run.result == repr(new.load(True))
+
+
 @pytest.mark.parametrize(
     ("before", "after"),
-    [("Card | Bank", "Card | Bank | Voucher"), ("Status | str", "Status | str"), ("str | None", "str | date | None")],
+    [
+        ("Card | Bank", "Card | Bank | Voucher"),
+        ("Status | str", "Status | str"),
+        ("str | None", "str | date | None"),
+        ("Order | Row", "Order | Row"),
+        ("Card | deque[int]", "Card | deque[int] | Wallet"),
+    ],
 )
 def test_a_member_that_older_code_would_take_for_another_one_is_refused(tmp_path, before, after):
     old, new = releases(tmp_path, before, after, "None", "None")
     with pytest.raises(DeployError, match="can have the same JSON"):
+        Cluster(old.check).deploy(new.check)
+
+
+def test_a_member_inside_a_value_that_the_run_does_not_read_is_refused(tmp_path):
+    old, new = releases(tmp_path, "deque[Status]", "deque[Status]", "None", "None", shown="str(found is None)")
+    with pytest.raises(DeployError, match="older runs cannot read"):
         Cluster(old.check).deploy(new.check)

@@ -138,8 +138,9 @@ def check(route, pair):
         return False
     except (KonikError, LookupError, AssertionError) as error:
         raise AssertionError(f"the deploy is accepted, and then: {error!r}\n{pair}") from error
-    for writer, reader, arrived, may_convert, may_fail in crossings:
-        meanings, sent = Meanings(writer.DEFINITIONS, reader.DEFINITIONS, may_convert), writer.VALUES
+    for writer, reader, arrived, may_convert, may_fail, held in crossings:
+        meanings = Meanings(writer.DEFINITIONS, reader.DEFINITIONS, may_convert)
+        sent = [each for position, each in enumerate(writer.VALUES) if position not in held]
         assert may_fail or len(arrived) == len(sent), f"only {arrived} of {sent} have arrived\n{pair}"
         for value, got in zip(sent, arrived, strict=False):
             assert meanings.agree(value, got), f"{value!r} has arrived as {got!r}\n{pair}"

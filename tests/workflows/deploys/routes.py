@@ -6,16 +6,18 @@ that both releases share, so that the check of another route cannot refuse the d
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from datetime import timedelta
 from types import ModuleType, SimpleNamespace
 from typing import NamedTuple
 
+import pytest
+
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, MigrateWfSpecRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import DeployError, InvalidArgument, KonikError, from_value, to_value
+from konik.sdk import DeployError, InvalidArgument, KonikError, ValueConversionError, from_value, to_value
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.compatibility import problems
 from konik.sdk.registration.signatures import Signature
@@ -43,6 +45,8 @@ class Crossing(NamedTuple):
     """Whether the manual lets the type change, as long as the value fits."""
     may_fail: bool = False
     """Whether a value may be missing, because its sender gets an error."""
+    held: Collection[int] = ()
+    """The positions of the values that have a new member, and whose runs are held."""
 
 
 class Route(NamedTuple):
@@ -175,11 +179,14 @@ def flow(key: str) -> None:
 """,
 )
 def result(cluster, old, new):
-    for key in keys(old):
-        cluster.start(old.flow, key)
+    runs = [cluster.start(old.flow, key) for key in keys(old)]
     cluster.deploy(new.flow)
     resume_all(cluster, old)
-    return [Crossing(new, old, old.SEEN)]
+    held = [position for position, run in enumerate(runs) if run.is_held]
+    for position in held:
+        with pytest.raises(ValueConversionError):
+            from_value(to_value(new.VALUES[position], new.T), old.T)
+    return [Crossing(new, old, old.SEEN, held=held)]
 
 
 @route(
