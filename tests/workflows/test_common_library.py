@@ -37,6 +37,20 @@ def either(number, adjust=None):
 def tested(number, adjust=None):
     return adjust(number) if callable(adjust) else adjust and adjust(number)
 
+def filled(number, adjust=None):
+    if adjust is None:
+        adjust = echo
+    return adjust(number)
+
+def replaced(number, adjust=None):
+    adjust = adjust or abs
+    return adjust(number)
+
+async def awaited(number, adjust=None):
+    if not adjust:
+        return number
+    return await adjust(number)
+
 def untested(number, adjust=None):
     return adjust(echo(number))
 
@@ -59,11 +73,17 @@ def program(body):
         "return early(1), early(2, lambda number: -number), early(3, echo)",
         "return either(-numbers[0]), either(numbers[0], str)",
         "return tested(numbers[0]), tested(numbers[0], lambda number: -number)",
+        "return filled(numbers[0]), filled(numbers[0], str), replaced(-numbers[0]), replaced(numbers[0], echo)",
         "return untested(1)",
     ],
 )
 def test_it_has_the_outcome_of_python(body):
     same_as_python(module_of(program(body)).flow, [1, 2], "a")
+
+
+def test_an_async_callback_may_be_left_out():
+    source = program("return await awaited(numbers[0])").replace("def flow", "async def flow")
+    same_as_python(module_of(source).flow, [1, 2], "a")
 
 
 @pytest.mark.parametrize("annotation", ["Masked[Sequence]", "'SecretStr | None'"])

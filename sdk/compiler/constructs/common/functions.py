@@ -80,7 +80,9 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
     for name, operand in bound.items():
         if hints.get(name) not in (Any, object) and (problem := mismatch(type_of(operand), hints.get(name))):
             raise to.refuse(node, f"{name!r} of {function.__name__} {problem}")
-    static = {name: each for name, each in bound.items() if to.is_static(each) or _omits_callback(each, name, source)}
+    static = {
+        name: each for name, each in bound.items() if to.is_static(each) or _omits_callback(each, name, source.tree)
+    }
     # A closure reads the workflow's variables, which a function of the module cannot see.
     has_closure = any(isinstance(each.value, Closure) for each in static.values())
     # Only an inlined function knows which of its parameters stand for refused code.
@@ -102,16 +104,28 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
     return Computed(call, hints.get("return"))
 
 
-def _omits_callback(argument: Operand, name: str, source: Source) -> TypeGuard[Known]:
-    """Whether the argument is None, and the function calls that parameter, which it never assigns."""
+def _omits_callback(argument: Operand, name: str, syntax: Definition) -> TypeGuard[Known]:
+    """Whether the argument is None, and the function calls that parameter, to which it assigns at most a default."""
     if not is_none(argument):
         return False
-    nodes = list(ast.walk(source.tree))
+    nodes = list(ast.walk(syntax))
     uses = [node for node in nodes if isinstance(node, ast.Name) and node.id == name]
     called = [node.func for node in nodes if isinstance(node, ast.Call)]
     called += [value for each in called if isinstance(each, ast.BoolOp) for value in each.values]
     is_called = any(each in uses for each in called)
-    return is_called and all(isinstance(use.ctx, ast.Load) for use in uses)
+    defaults = [_default_target(statement, name) for statement in body_of(syntax)]
+    return is_called and all(isinstance(use.ctx, ast.Load) or use in defaults for use in uses)
+
+
+def _default_target(statement: ast.stmt, name: str) -> ast.expr | None:
+    """The target of `name = name or default`, or of the assignment below `if name is None:`."""
+    match statement:
+        case ast.Assign([target], ast.BoolOp(ast.Or(), [ast.Name(tested), _])) if tested == name:
+            return target
+        case ast.If(ast.Compare(ast.Name(tested), [ast.Is()], [ast.Constant(None)]), [ast.Assign([target])]):
+            return target if tested == name else None
+        case _:
+            return None
 
 
 def function_id(source: Source, static: Mapping[str, Known], to: Translator) -> str | None:
@@ -193,7 +207,8 @@ def _stays_known(argument: Known, name: str, scope: Scope, syntax: Definition, t
     is_shared = any(isinstance(each, ast.Nonlocal) and name in each.names for each in ast.walk(syntax))
     # The parameter itself is one binding. A mutable constant needs a variable, so that all its uses see one object.
     is_constant = scope.bindings[name] == 1 and not is_shared and isinstance(argument.value, IMMUTABLE)
-    return is_constant or not to.module.is_data(argument.value)
+    is_omitted = not is_shared and _omits_callback(argument, name, syntax)
+    return is_constant or is_omitted or not to.module.is_data(argument.value)
 
 
 def define(syntax: Definition, to: Translator) -> Known:

@@ -84,6 +84,8 @@ _DEPENDS_ON_MACHINE = frozenset({"astimezone", "timestamp", "now", "utcnow", "to
 @expression.register
 def _(node: ast.Await, to: Translator) -> Operand:
     """Translates the awaited call. A run waits for each step anyway, so `await` only has to be in the right places."""
+    if isinstance(node.value, ast.Call) and _is_omitted_callback(node.value.func, to):
+        return tables.call_none(node.value, to)
     if not bound_calls.is_direct(node.value, to):
         return awaitables.await_value(node.value, to)
     if not isinstance(node.value, ast.Call):
@@ -172,7 +174,7 @@ def _table_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> 
 
 
 def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
-    if called is None and _is_helpers_parameter(node.func, to):
+    if called is None and _is_omitted_callback(node.func, to):
         return tables.call_none(node, to)
     _check_await(called, node, to)
     called = equivalent_of(called) or called
@@ -223,10 +225,12 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
     return _instantiate(typing.get_origin(called) or called, node, to)
 
 
-def _is_helpers_parameter(node: ast.expr, to: Translator) -> bool:
+def _is_omitted_callback(node: ast.expr, to: Translator) -> bool:
     """A helper may test its optional callback in ways that the compiler does not follow, such as an early return."""
     helpers = to.context.calls[1:]
-    return isinstance(node, ast.Name) and any(node.id in parameters_of(helper.tree) for helper in helpers)
+    if not isinstance(node, ast.Name) or not any(node.id in parameters_of(helper.tree) for helper in helpers):
+        return False
+    return (found := to.constant_at(node)) is not None and found.value is None
 
 
 def _model_validate() -> object:
