@@ -105,6 +105,25 @@ def has_body(function: object) -> bool:
     return False
 
 
+def literal_defaults(function: object) -> set[str]:
+    """Returns the parameters whose defaults are written as literals. It is empty for a function without source."""
+    with suppress(SourceLost):
+        if inspect.isfunction(function) and (definitions := definitions_of(function)[1]):
+            given = definitions[0].args
+            positional = zip(reversed([*given.posonlyargs, *given.args]), reversed(given.defaults), strict=False)
+            pairs = (*positional, *zip(given.kwonlyargs, given.kw_defaults, strict=True))
+            return {parameter.arg for parameter, default in pairs if default and _is_literal(default)}
+    return set()
+
+
+def _is_literal(node: ast.expr) -> bool:
+    try:
+        ast.literal_eval(node)
+    except ValueError, TypeError:
+        return False
+    return True
+
+
 def declares_workflow(function: object) -> bool:
     """Like `is_stub`. A call among the arguments of the error makes the body code, because it may be a step."""
     if not inspect.isfunction(function) or not is_stub(function):

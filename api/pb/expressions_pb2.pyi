@@ -232,7 +232,7 @@ class ExponentialBackoffRetryPolicy(_message.Message):
     def __init__(self, base_interval_ms: _Optional[int] = ..., max_delay_ms: _Optional[int] = ..., multiplier: _Optional[float] = ..., jitter: _Optional[float] = ...) -> None: ...
 
 class TaskNode(_message.Message):
-    __slots__ = ("task_def_id", "dynamic_task", "timeout_seconds", "retries", "exponential_backoff", "variables", "retries_from", "timeout_from", "unlimited_retries", "non_retryable", "retry_on", "task_def_revision", "permits", "queue")
+    __slots__ = ("task_def_id", "dynamic_task", "timeout_seconds", "retries", "exponential_backoff", "variables", "retries_from", "timeout_from", "unlimited_retries", "non_retryable", "retry_on", "task_def_revision", "permits", "queue", "omitted")
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     DYNAMIC_TASK_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
@@ -247,6 +247,7 @@ class TaskNode(_message.Message):
     TASK_DEF_REVISION_FIELD_NUMBER: _ClassVar[int]
     PERMITS_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
+    OMITTED_FIELD_NUMBER: _ClassVar[int]
     task_def_id: _ids_pb2.TaskDefId
     dynamic_task: VariableAssignment
     timeout_seconds: int
@@ -261,7 +262,8 @@ class TaskNode(_message.Message):
     task_def_revision: int
     permits: _containers.RepeatedCompositeFieldContainer[PermitRequest]
     queue: VariableAssignment
-    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., dynamic_task: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_seconds: _Optional[int] = ..., retries: _Optional[int] = ..., exponential_backoff: _Optional[_Union[ExponentialBackoffRetryPolicy, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[VariableAssignment, _Mapping]]] = ..., retries_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., unlimited_retries: _Optional[bool] = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ..., permits: _Optional[_Iterable[_Union[PermitRequest, _Mapping]]] = ..., queue: _Optional[_Union[VariableAssignment, _Mapping]] = ...) -> None: ...
+    omitted: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., dynamic_task: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_seconds: _Optional[int] = ..., retries: _Optional[int] = ..., exponential_backoff: _Optional[_Union[ExponentialBackoffRetryPolicy, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[VariableAssignment, _Mapping]]] = ..., retries_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., unlimited_retries: _Optional[bool] = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ..., permits: _Optional[_Iterable[_Union[PermitRequest, _Mapping]]] = ..., queue: _Optional[_Union[VariableAssignment, _Mapping]] = ..., omitted: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class PermitRequest(_message.Message):
     __slots__ = ("limit", "key", "cost", "priority", "share", "weight")

@@ -19,7 +19,7 @@ _INDENT = "    "
 _FIELDS_HANDLED = (
     "task_def_id dynamic_task task_def_revision variables permits queue retries retries_from unlimited_retries "
     "timeout_seconds timeout_from non_retryable retry_on exponential_backoff base_interval_ms max_delay_ms multiplier "
-    "jitter"
+    "jitter omitted"
 ).split()
 """`policy_text` shows any other field by its name, so that a deploy lists the change of a new option."""
 

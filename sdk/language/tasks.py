@@ -106,6 +106,8 @@ class Parameter:
     annotation: Any
     default: Any = inspect.Parameter.empty
     is_keyword_only: bool = False
+    is_filled_by_worker: bool = False
+    """Whether its default is no literal. That may be a secret, so only the worker has it. False in a declaration."""
 
     @property
     def has_default(self) -> bool:
@@ -223,7 +225,18 @@ class Task(Generic[Function]):  # noqa: UP046
         """The first use reads the annotations, so that they may name a class that is defined after the task."""
         if self.plain is not self:
             return self.plain._signature
-        return _checked_signature(self.function, self._early_hints or _hints(self.function))
+        signature = _checked_signature(self.function, self._early_hints or _hints(self.function))
+        if not any(each.has_default for each in signature.parameters):
+            return signature
+        written = inspect.unwrap(getattr(self.function, "__func__", self.function))
+        if self.is_marked_as_declared or source_files.is_stub(written):  # Its worker may be in another language.
+            return signature
+        literals = source_files.literal_defaults(written)
+        parameters = [
+            replace(each, is_filled_by_worker=each.has_default and each.name not in literals)
+            for each in signature.parameters
+        ]
+        return replace(signature, parameters=parameters)
 
     @property
     def parameters(self) -> list[Parameter]:
@@ -563,7 +576,7 @@ def task(
 
     The name defaults to the function's, with dashes for underscores, and the description to its docstring. An `async
     def` function runs in the worker's event loop and must not block it. A plain function runs in a thread. A parameter
-    without an annotation takes JSON data.
+    without an annotation takes JSON data. A default that is not a literal is never sent: the worker uses its own.
 
     One worker runs at most `concurrency` attempts of the task concurrently. The other options apply where a workflow
     function calls the task, or a client starts it. `timeout` limits each attempt (default 60 s).

@@ -136,7 +136,7 @@ def public_default(parameter: Parameter) -> VariableValue | None:
     default, annotation = parameter.default, parameter.annotation
     if not parameter.has_default or default is ...:
         return None
-    if parameter.has_default_beyond_json:
+    if parameter.has_default_beyond_json or parameter.is_filled_by_worker:
         return VariableValue()  # Every worker that has such a parameter fills in its own default.
     if is_masked(annotation) or holds_envelope(annotation):
         return VariableValue() if default is None else None

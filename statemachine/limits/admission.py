@@ -236,6 +236,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWfSpecRequest.sources InputIndex.fields InputIndex.unindexed PutStandaloneTaskRequest.inputs
         ThreadSpec.nodes ThreadSpec.variable_defs ThreadSpec.interrupt_defs ThreadSpec.temporaries
         Node.outgoing_edges Node.failure_handlers Node.failure_edges Node.places Edge.variable_mutations
+        TaskNode.omitted
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers ThreadGroup.counts
         UserTaskNode.hidden UserTaskNode.fixed UserTaskNode.secret_fields ThreadVarDef.readable

@@ -100,6 +100,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("permits", OPTION, MOVES, 3),
         StepField("queue", OPTION, MOVES, 3),
         StepField("retry_on", OPTION, MOVES, 5),
+        StepField("omitted", SUBJECT, MOVES, 9),
     ],
     Kind.EXTERNAL_EVENT: [
         StepField("external_event_def_id", SUBJECT, MOVES),

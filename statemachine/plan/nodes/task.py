@@ -90,8 +90,10 @@ def _check_arguments(task: TaskNode, task_def: TaskDef | TaskDefRevision, scope:
 
 
 def check_limits(task: TaskNode) -> None:
-    """Raises INVALID_ARGUMENT for an invalid timeout, retry policy or request of a permit."""
+    """Raises INVALID_ARGUMENT for an invalid timeout, retry policy, omitted argument or request of a permit."""
     check_requests(task.permits)
+    if any(position >= len(task.variables) for position in task.omitted):
+        raise invalid(f"omitted has a position beyond the {len(task.variables)} variables of the call")
     if task.timeout_seconds < 0:
         raise invalid(f"timeout_seconds must not be negative, but is {task.timeout_seconds}")
     if task.retries < 0:

@@ -54,6 +54,8 @@ def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None
     task_run.task_def_id.CopyFrom(task_def.id)
     task_run.id.wf_run_id.CopyFrom(run.wf_run.id)
     _fill_inputs(run, task_run, node, task_def, scope)
+    for position in node.omitted:
+        task_run.input_variables[position].is_default = True
     if task_def.first.is_result_masked and run.plan.semantics.follows_masks:
         task_run.masked |= version.MASKED_RESULTS.is_active(run.context.txn)
 

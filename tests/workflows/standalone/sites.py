@@ -1,9 +1,12 @@
 """A cluster with principals who register and start a standalone task."""
 
+import inspect
+from unittest import mock
+
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchWfSpecRequest, TaskRunList, WfSpecIdList
 from konik.api.pb.security_pb2 import PutPrincipalRequest
-from konik.sdk import from_value
+from konik.sdk import from_value, source_files
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
 from konik.testing.client import EngineClient
@@ -57,3 +60,10 @@ class Site:
         request = SearchWfSpecRequest(limit=1, **search)
         found = self.engine.get_all("SearchWfSpec", request, WfSpecIdList, last_first=last_first)
         return [f"{each.name} {each.major_version}.{each.revision}" for each in found]
+
+
+def with_literal_defaults(made):
+    """Lets a task that a test has generated stand for one whose defaults are written as literals."""
+    with mock.patch.object(source_files, "literal_defaults", return_value=inspect.signature(made.function).parameters):
+        assert made.parameters, "the task has no parameter"
+    return made

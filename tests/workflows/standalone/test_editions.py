@@ -22,7 +22,7 @@ from konik.statemachine.runs.tasks.revisions import Lane, can_serve
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.samples import sample
-from tests.workflows.standalone.sites import Site
+from tests.workflows.standalone.sites import Site, with_literal_defaults
 
 NAMES = "abcd"
 
@@ -53,7 +53,7 @@ class Edition:
         parameters = [inspect.Parameter(x.name, kind, default=x.default or empty) for x in self.inputs]
         send.__signature__ = inspect.Signature(parameters)
         send.__annotations__ = {each.name: str for each in self.inputs} | {"return": None}
-        return task(timeout=timedelta(seconds=self.seconds))(send)
+        return with_literal_defaults(task(timeout=timedelta(seconds=self.seconds))(send))
 
     def edited(self, chance):
         inputs, at = list(self.inputs), chance.randrange(len(self.inputs))

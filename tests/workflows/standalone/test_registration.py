@@ -34,7 +34,7 @@ from konik.sdk.client.standalone import startable
 from konik.sdk.language.attempts import run_blocking
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient
-from tests.workflows.standalone.sites import Site
+from tests.workflows.standalone.sites import Site, with_literal_defaults
 
 
 @task
@@ -180,7 +180,7 @@ def test_an_old_worker_gets_a_struct_without_its_new_field():
         def send(mail: kind = default) -> None:
             print(mail)
 
-        return send
+        return with_literal_defaults(send)
 
     site, before, after = Site(), served(), served(("copies", int, 1))
     for each in (before, after, before):

@@ -27,6 +27,7 @@ from tests.engine.partitions.harness import Partitioned
 from tests.engine.workers.fleet import pass_time
 from tests.unit.sdk.cli.runner import konik
 from tests.workflows.standalone.rollouts import Site, Worker
+from tests.workflows.standalone.sites import with_literal_defaults
 
 
 def lasting(seconds, kind=int, **options):
@@ -34,7 +35,7 @@ def lasting(seconds, kind=int, **options):
     def send(vat: kind = seconds) -> int:
         return vat
 
-    return send
+    return with_literal_defaults(send)
 
 
 OLD, NEW = lasting(10), lasting(20)

@@ -83,7 +83,7 @@ def test_a_task_gets_its_arguments_and_defaults_and_its_result_has_its_type():
     cluster = Cluster(retries=False)
     run = cluster.start(charge, "ada", note="!")
     assert run.result == Receipt("ada!", Decimal("1.50"))
-    assert run.variables == {"to": "ada", "total": Decimal("1.50"), "note": "!"}
+    assert run.variables == {"to": "ada", "total": None, "note": "!"}  # Only the worker has a computed default.
     with pytest.raises(TypeError, match="'to'"):
         cluster.start(charge)
 

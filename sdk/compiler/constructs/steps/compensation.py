@@ -166,7 +166,8 @@ def _unwinding(thread: ir.Thread, stack: ir.Variable, to: Translator) -> ir.Whil
         )
         items = (tree.Item(entry, at) for at in count(_FIRST_ARGUMENT))
         arguments: list[tree.Expression] = [next(items) for _ in each.call.arguments]
-        call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
+        configured = _with_options(replace(given, retries=retries, timeout=timeout), items)
+        call = tasks.TaskCall(configured, arguments, omitted=each.call.omitted)
         locks = tuple(_with_codes(block, items) for block in each.locks)[inherited:]
         with to.collecting(thread=thread, is_shielded=True, deadline=None, blocks=locks) as block:
             step = to.step(given.task.name, Node(task=TaskNode(), compensates=True), each.node)

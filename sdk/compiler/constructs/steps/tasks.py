@@ -71,6 +71,8 @@ class TaskCall:
     arguments: list[Expression]
     defaults: int = 0
     """How many of the last arguments the call leaves to their defaults."""
+    omitted: Sequence[int] = ()
+    """The positions of the arguments that the worker fills in. Their code is None."""
 
 
 def is_task(value: object) -> TypeGuard[Task[Any] | Configured]:
@@ -131,7 +133,11 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
         raise to.refuse(node, f"two tasks are named {task.name}. Give one another name: @task(name='…')")
     bound = bind(_signature(task, node, to), arguments, node, to)
     annotations = _annotations(task)
+    given = {*list(annotations)[: len(arguments.positional)], *arguments.keywords}
+    omitted = [each.name for each in task.parameters if each.is_filled_by_worker and each.name not in given]
     for name, annotation in annotations.items():
+        if name in omitted:
+            continue
         operand, subject = bound[name], f"{name!r} of {task.name}"
         # The run has skipped this value's validators, and a worker runs them only for the parameter's own class.
         if isinstance(operand, Computed) and operand.is_unvalidated and class_of(annotation) is not operand.type:
@@ -141,7 +147,8 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
         to.check_type(operand, annotation, node, subject)
     named_last = max((place for place, name in enumerate(annotations, 1) if name in arguments.keywords), default=0)
     defaults = len(annotations) - max(len(arguments.positional), named_last)
-    return TaskCall(configured, [to.code(bound[name], node) for name in annotations], defaults)
+    codes = [None if name in omitted else to.code(bound[name], node) for name in annotations]
+    return TaskCall(configured, codes, defaults, [at for at, name in enumerate(annotations) if name in omitted])
 
 
 def _signature(task: Task[Any], node: ast.AST, to: Translator) -> inspect.Signature:
@@ -182,10 +189,14 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     permits.require_few(asked, at, to)
     to.request_permits(step, node.permits, asked)
     permits.read(named_limits(task.function), at, to)  # It adds them to the limits that the workflow declares.
-    for code, (name, annotation) in zip(call.arguments, _annotations(task).items(), strict=True):
-        to.hide(code, annotation, at, f"{name!r} of {task.name}")
-        _pass(step, node.variables.add(), code, annotation, at, to)
-    step.node.default_digests.extend(_default_digests(task, len(call.arguments) - call.defaults))
+    node.omitted.extend(call.omitted)
+    for position, (name, annotation) in enumerate(_annotations(task).items()):
+        if position in call.omitted:
+            node.variables.add().literal_value.SetInParent()
+            continue
+        to.hide(call.arguments[position], annotation, at, f"{name!r} of {task.name}")
+        _pass(step, node.variables.add(), call.arguments[position], annotation, at, to)
+    step.node.default_digests.extend(_default_digests(call))
 
 
 def require_distinct(annotation: Annotation, node: ast.AST, to: Translator) -> None:
@@ -194,11 +205,13 @@ def require_distinct(annotation: Annotation, node: ast.AST, to: Translator) -> N
         raise to.refuse(node, problem)
 
 
-def _default_digests(task: Task[Any], passed: int) -> Iterator[int]:
-    """Lets a migration recognise a passed default, without storing the value."""
+def _default_digests(call: TaskCall) -> Iterator[int]:
+    """Lets a migration recognise a passed default, without storing the value. A worker's default counts as NULL."""
+    task = call.configured.task
     parameters = [each for each in task.parameters if not each.is_context]
-    for index, parameter in enumerate(parameters[:passed]):
-        if not parameter.has_default_beyond_json and (default := public_default(parameter)) is not None:
+    for index, parameter in enumerate(parameters[: len(call.arguments) - call.defaults]):
+        is_public = not parameter.has_default_beyond_json and not parameter.is_filled_by_worker
+        if (is_public or index in call.omitted) and (default := public_default(parameter)) is not None:
             yield argument_digest(task.name, index, without_unset(default))
 
 

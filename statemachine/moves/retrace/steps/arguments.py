@@ -35,6 +35,15 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
 
 
+def without_defaults(old: Sequence[object], before: TaskNode, filled: int, after: TaskNode) -> list[object]:
+    """Returns the earlier arguments with NULL for each default that the new call leaves to the worker.
+
+    The compiler has `filled` the last arguments of the earlier call with their defaults.
+    """
+    defaults = range(len(before.variables) - filled, len(before.variables))
+    return [VariableValue() if at in defaults and at in after.omitted else each for at, each in enumerate(old)]
+
+
 def _compared(argument: object) -> object:
     """A run can move between a language version that has unset fields and one that has none."""
     return without_unset(argument) if isinstance(argument, VariableValue) else argument
@@ -52,6 +61,8 @@ def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
         defaults = form.action_defaults[after.action] if after.action < len(form.action_defaults) else 0
         if 0 <= len(has.variables) - len(had.variables) <= defaults + len(form.default_digests):
             old = [_compared(requests.value(each, own.evaluator(thread))) for each in had.variables]
+            filled = old_form.action_defaults[before.action] if before.action < len(old_form.action_defaults) else 0
+            old = without_defaults(old, had, filled, has)
             values = [_compared(requests.value(each, new.evaluator(thread))) for each in has.variables]
             is_kept = all(_reads_as(new, *each) for each in zip(has.variables, old, values, strict=False))
             if is_kept and _adds_only_defaults(form, has, defaults, len(old), values):

@@ -1,5 +1,6 @@
 """Matches the step that a tracer's code asks for with the one that the run has taken."""
 
+from collections.abc import Sequence
 from functools import partial
 
 from konik.api.pb.enums_pb2 import COMPLETED
@@ -191,12 +192,17 @@ def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request,
         return node.node.shielded == record.plan.node.shielded
     if label(node.node) != label(record.plan.node):
         return False
-    if reference is not None and arguments.are_same(tracer, node, request.arguments, reference.arguments):
+
+    def are_same(earlier: Sequence[object]) -> bool:
+        before = record.plan.node
+        compared = arguments.without_defaults(earlier, before.task, before.defaults, node.node.task)
+        return arguments.are_same(tracer, node, request.arguments, compared)
+
+    if reference is not None and are_same(reference.arguments):
         return True
     # After an earlier move, the run's own code may ask for other arguments than the task really got.
     if record.node_run.task.HasField("task_run_id"):
-        passed = [each.value for each in task.task_of(record).task_run.input_variables]
-        return arguments.are_same(tracer, node, request.arguments, passed)
+        return are_same([each.value for each in task.task_of(record).task_run.input_variables])
     return reference is None
 
 
