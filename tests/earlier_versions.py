@@ -13,6 +13,7 @@ from unittest.mock import patch
 from google.protobuf.message import Message
 
 from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
+from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.programs.notes import BLANK, UNREAD, Note
@@ -28,6 +29,7 @@ from konik.sdk.values import rules
 from konik.statemachine import version
 from konik.statemachine.programs import language
 from konik.statemachine.storage import keys
+from konik.statemachine.values.walk import walk
 from konik.statemachine.version.release import FIELDS
 from konik.testing import Cluster
 from konik.testing.engine import Engine
@@ -147,6 +149,13 @@ def _encode_plainly(spec):
         each.program = each.program.replace('["encode loosely",', '["encode",', 1)
 
 
+def _encode_without_zones(spec):
+    """Before language version 9, every argument needed its time zones."""
+    for _, part in walk(spec, ""):
+        if isinstance(part, VariableAssignment) and part.program:
+            part.program = part.program.replace('["encode with zones",', '["encode",', 1)
+
+
 def _for(engine, request, fingerprint_suffix):
     active = max(version.active(engine.view), language.FIRST)
     if active == version.KNOWN or not isinstance(request, PutWfSpecRequest | PreviewMigrationRequest):
@@ -159,6 +168,7 @@ def _for(engine, request, fingerprint_suffix):
             spec.module = with_language(spec.module, active)
             spec.fingerprint += fingerprint_suffix
             _encode_plainly(spec)
+            _encode_without_zones(spec)
     return request
 
 

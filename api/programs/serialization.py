@@ -24,6 +24,7 @@ def _forms(base: type[Node]) -> dict[object, type[Form]]:
 EXPRESSIONS: Final = _forms(tree.Computation)
 TARGETS: Final = _forms(tree.Assignable)
 STATEMENTS: Final = _forms(tree.Statement)
+_ENCODINGS: Final = {"encode loosely": tree.EncodeLoosely, "encode with zones": tree.EncodeWithZones}
 
 
 def parse_block(text: str) -> Block:
@@ -34,7 +35,13 @@ def parse_block(text: str) -> Block:
 def parse_argument(text: str) -> tree.Encode:
     """Parses the program of a VariableAssignment."""
     tag, *parts = json.loads(text)
-    return _form(tree.EncodeLoosely if tag == "encode loosely" else tree.Encode, parts)
+    return _form(_ENCODINGS.get(tag, tree.Encode), parts)
+
+
+def comparable_argument(text: str) -> tree.Encode:
+    """Like `parse_argument`, to compare two versions. Before language 9, a plain `Encode` required time zones."""
+    code = parse_argument(text)
+    return tree.Encode(code.value, code.described) if isinstance(code, tree.EncodeWithZones) else code
 
 
 def parse_functions(module: Json) -> dict[str, tree.FunctionDefinition]:

@@ -540,6 +540,10 @@ class EncodeLoosely(Encode, tag="encode loosely"):
     """The same for a reader that may have only JSON, to which a record needs no declared type."""
 
 
+class EncodeWithZones(EncodeLoosely, tag="encode with zones"):
+    """The same for a reader that takes each datetime for an instant, such as a wait or a worker in Java."""
+
+
 class FunctionDefinition(Form):
     """A function of the module. It is stored as a JSON object."""
 

@@ -7,7 +7,7 @@ from typing import Any, override
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
-from konik.api.programs.serialization import dump, parse_argument, parse_block, parse_functions
+from konik.api.programs.serialization import comparable_argument, dump, parse_block, parse_functions
 from konik.api.programs.walker import Code, closure
 from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.dataflow import branches_of
@@ -92,7 +92,7 @@ class Structure:
                 if field in part.DESCRIPTOR.fields_by_name:
                     part.ClearField(field)
             if isinstance(part, VariableAssignment) and part.program:
-                part.program = self._text(parse_argument(part.program))
+                part.program = self._text(comparable_argument(part.program))
         if node.HasField("nop"):
             node.nop.program, node.nop.source = self._text(parse_block(node.nop.program)), ""
         elif node.HasField("wait_for_child_wf"):

@@ -109,6 +109,7 @@ class Meter:
         "language",
         "limit",
         "requires_classes",
+        "requires_zones",
         "search_indexes",
         "stack",
         "withheld",
@@ -141,6 +142,8 @@ class Meter:
         """Whether the codec has to look for tags in a document. Neither a result nor its fuel depends on this."""
         self.requires_classes = False
         """Whether the codec refuses to write a value whose class the receiver could not restore."""
+        self.requires_zones = False
+        """Whether the codec refuses to write a naive datetime, because the receiver needs an instant."""
         self.search_indexes: dict[HeapObject, SearchIndex] = {}
 
     @property

@@ -47,6 +47,8 @@ class Expression:
     type: WireType
     requires_classes: bool
     """See `Meter.requires_classes`."""
+    requires_zones: bool
+    """See `Meter.requires_zones`."""
 
 
 class Module:
@@ -114,14 +116,18 @@ class Module:
     def expression(self, text: str) -> Expression:
         node, linking = parse(text), Linking(self.definitions)
         keeps_classes = version.KEPT_CLASSES.is_in(self.definitions.language)
-        tags = ("encode", "encode loosely") if keeps_classes else ("encode",)
+        tags: tuple[str, ...] = ("encode", "encode loosely") if keeps_classes else ("encode",)
+        if version.NAIVE_DATETIMES.is_in(self.definitions.language):
+            tags += ("encode with zones",)
         if type(node) is not list or len(node) != 3 or node[0] not in tags:
             raise InvalidProgram('the program of an assignment must be ["encode", expression, type]')
         with linking.measured() as measure:
             code = linking.expression(node[1])
         declared = self.definitions.codec.link(node[2])
         requires_classes = keeps_classes and node[0] == "encode"
-        return Expression(code, measure.frames, frozenset(linking.names), measure.cost, declared, requires_classes)
+        requires_zones = node[0] == "encode with zones"
+        names = frozenset(linking.names)
+        return Expression(code, measure.frames, names, measure.cost, declared, requires_classes, requires_zones)
 
     def failure_classes(self, name: str, reported: Iterable[str]) -> tuple[str, ...]:
         """Returns the classes of a business error: the reported ones, and the module's for its name."""

@@ -299,12 +299,14 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     runtime.spend(expression.cost)
     value = expression.code(frame)
     runtime.requires_classes = expression.requires_classes
+    runtime.requires_zones = expression.requires_zones
     try:
         return expression.type.encode(value, runtime)
     except Raised as cause:
         raise _NotEncoded(cause.error) from None
     finally:
         runtime.requires_classes = False
+        runtime.requires_zones = False
 
 
 def heap_limit() -> LimitExceeded:

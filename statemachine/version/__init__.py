@@ -643,6 +643,10 @@ LOST_RESULTS: Final = Change(9)
 """In this language version, a result that cannot be sent holds the code that reads it, and other code continues."""
 ABSENT_STARTERS: Final = Change(9)
 """In a run that a schedule has started, a form's `exclude` may have the empty name that `started_by()` gives."""
+NAIVE_DATETIMES: Final = Change(9)
+"""In this language version, a naive datetime travels to and from Python code. So it does to a job."""
+INFINITE_FLOATS: Final = Change(9)
+"""In this language version, and for a job, the check of an input or an event accepts an infinite float."""
 
 
 class UnknownVersion(Exception):

@@ -65,7 +65,7 @@ def remind(at: datetime | None, others: list[datetime] = [], visit: Visit | None
 def book(booking: Booking) -> None: pass
 
 @task
-def in_java(at: datetime) -> None: ...
+def in_java(at: datetime | None, others: list[datetime] = [], visit: Visit | None = None) -> None: ...
 
 def simplify(row: dict) -> None:
     row["status"] = "ok"
@@ -101,12 +101,10 @@ def program(body, returns=""):
         ("take([astuple(Parcel(order))])", "", f"Status {LOST}"),
         ("return asdict(order)", " -> dict", f"Status {LOST}"),
         ("return Model().model_dump()", " -> dict", f"Status {LOST}"),
-        ("remind(datetime(2027, 5, 1))", "", NAIVE),
-        ("remind(NAIVE)", "", NAIVE),
-        ("at = datetime.strptime(text, '%Y-%m-%d')\nremind(None, [at])", "", NAIVE),
-        ("remind(None, visit=Visit(datetime.combine(date(2027, 5, 1), time(9))))", "", NAIVE),
+        ("in_java(NAIVE)", "", NAIVE),
+        ("at = datetime.strptime(text, '%Y-%m-%d')\nin_java(None, [at])", "", NAIVE),
+        ("in_java(None, visit=Visit(datetime.combine(date(2027, 5, 1), time(9))))", "", NAIVE),
         ("in_java(datetime(2027, 5, 1))", "", NAIVE),
-        ("return datetime(2027, 5, 1)", " -> datetime", NAIVE),
         ("ask(Draft, group='')", "", "the form's group is empty"),
         ("ask(Draft, user=' ', group='g')", "", "the form's user is empty"),
         ("ask(Draft, group='g', escalate=[reassign(timedelta(1), user='')])", "", "the form's user is empty"),
@@ -144,6 +142,7 @@ def test_the_deploy_refuses_the_line(body, returns, message):
         "level = Level(numbers[0]); return -level, abs(level), max(level, 5), {'a': order}.get('b', 1)",
         "return [[order], [1]][1], [order][:0]",
         "book(Booking(at=datetime(2027, 5, 1))); return datetime(2027, 5, 1, tzinfo=UTC), [NAIVE]",
+        "remind(NAIVE, [datetime(2027, 5, 1)], Visit(NAIVE))",
         "at = NAIVE; at = at.replace(tzinfo=UTC); remind(at)",
         "at = NAIVE; at, _ = at.replace(tzinfo=UTC), 1; remind(at)",
         "at = NAIVE; remind(at if at.tzinfo else at.replace(tzinfo=UTC))",

@@ -1,4 +1,4 @@
-"""Refuses values that cannot leave a workflow: those that would lose their class, and naive datetimes.
+"""Refuses values that cannot leave a workflow: those that would lose their class, and naive datetimes for an instant.
 
 It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value.
 """
@@ -39,7 +39,8 @@ def check(to: Translator) -> None:
         for argument in step.arguments:
             if argument.field is not step.node.exit.return_content:
                 wanted = values.types.parse(argument.type)
-                for problem in sent.problems(argument.code, wanted, needs_classes(step.node, argument, to)):
+                needs = needs_classes(step.node, argument, to), needs_zones(step.node, argument, to)
+                for problem in sent.problems(argument.code, wanted, *needs):
                     raise step.refuse(problem)
     for thread in to.threads:
         _check_returns(thread, values, sent, to)
@@ -50,7 +51,7 @@ def _check_returns(thread: ir.Thread, values: Values, sent: _SentValues, to: Tra
     for code, refuse in thread.returned:
         described = thread.result[1] if thread.result else to.describe(returns, to.context.scope.source.tree)
         subject = "the request's reply" if thread.result else "the workflow's result"
-        for problem in sent.problems(code, values.types.parse(described), needs_classes=True):
+        for problem in sent.problems(code, values.types.parse(described), needs_classes=True, needs_zones=False):
             kind = class_of(values.type_of(code))
             if not thread.result and returns is None and (is_record(kind) or isinstance(kind, EnumType)):
                 problem = f"which has no annotation, a {kind.__name__} would arrive as plain JSON"
@@ -69,6 +70,13 @@ def needs_classes(node: Node, argument: ir.Argument, to: Translator) -> bool:
     if node.HasField("run_child_wf"):
         return node.run_child_wf.wf_spec_name in to.definitions.children
     return argument.field is not node.user_task.shown
+
+
+def needs_zones(node: Node, argument: ir.Argument, to: Translator) -> bool:
+    """Whether the argument's reader takes a datetime for an instant: the cluster, or a program that is not Python's."""
+    if any(argument.field is time for time in (node.timeout, node.deadline, node.sleep.timestamp, node.user_task.due)):
+        return True
+    return argument.field is not node.user_task.shown and not needs_classes(node, argument, to)
 
 
 class Values:
@@ -178,9 +186,9 @@ class _SentValues:
                 owners += (given[name] for name in to.module.mutated.get(id, set()) & given.keys())
         return set(to.masking.changed_by(tree.TupleDisplay(owners)))
 
-    def problems(self, code: walker.Code, wanted: Type, needs_classes: bool) -> Iterator[str]:
+    def problems(self, code: walker.Code, wanted: Type, needs_classes: bool, needs_zones: bool) -> Iterator[str]:
         found = self._problems(code, wanted, set())
-        return found if needs_classes else (problem for problem in found if problem == ir.NO_TIME_ZONE)
+        return (problem for problem in found if (needs_zones if problem == ir.NO_TIME_ZONE else needs_classes))
 
     def _problems(self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]]) -> Iterator[str]:
         """`wanted` is the declared type. Among the scalars, only `Any` and `datetime` refuse a value."""

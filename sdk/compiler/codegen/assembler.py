@@ -11,7 +11,7 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, Node, ThreadSpec, ThreadVarDef
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.checks.sent_values import needs_classes
+from konik.sdk.compiler.checks.sent_values import needs_classes, needs_zones
 from konik.sdk.compiler.codegen import decimals, graph
 from konik.sdk.compiler.source import parameter_at
 from konik.sdk.compiler.translation import secret_constants, zones
@@ -112,7 +112,7 @@ class Assembler:
     def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked
         if thread.deadline is not None:
-            spec.deadline.program = self._json(tree.Encode(thread.deadline, "datetime"), [])
+            spec.deadline.program = self._json(tree.EncodeWithZones(thread.deadline, "datetime"), [])
         if thread.awaited is not None:
             spec.awaited.program = self._json(tree.Encode(thread.awaited, "bool"), [])
         for name, each in graph.nodes_of(thread).items():
@@ -139,12 +139,14 @@ class Assembler:
             spec.nodes[name].CopyFrom(node)
 
     def _encoding(self, node: Node, argument: ir.Argument) -> tree.Encode:
-        is_loose = not needs_classes(node, argument, self._to) and self._has_untyped_part(argument.type)
+        if needs_zones(node, argument, self._to) and self._has_part(argument.type, "datetime"):
+            return tree.EncodeWithZones(argument.code, argument.type)
+        is_loose = not needs_classes(node, argument, self._to) and self._has_part(argument.type, "any")
         return (tree.EncodeLoosely if is_loose else tree.Encode)(argument.code, argument.type)
 
-    def _has_untyped_part(self, described: TypeJson) -> bool:
+    def _has_part(self, described: TypeJson, scalar: str) -> bool:
         types = ModuleTypes(self._to.module.classes)
-        return "any" in Described.within(types.parse(described), types.classes).nodes()
+        return scalar in Described.within(types.parse(described), types.classes).nodes()
 
     def _json(self, code: walker.Code, places: list[ir.Place]) -> str:
         """A program names places by their index in `places`, so that its text does not change when lines move."""

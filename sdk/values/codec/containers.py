@@ -4,6 +4,7 @@ import json
 import typing
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from datetime import datetime
 from functools import cached_property
 from types import NoneType
 from typing import Any, override
@@ -44,7 +45,9 @@ class Untyped(Shape):
         kind = type(value)
         if kind in _UNCHANGED:
             return value
-        document = self.compile(kind, self.dialect).dump(value)
+        # The receiver may be a builder workflow, which would take a naive TIMESTAMP for an instant.
+        is_text = type(value) is datetime and value.tzinfo is None and self.dialect.is_native
+        document = self.compile(kind, Dialect.JSON if is_text else self.dialect).dump(value)
         is_misread = _number_in(document) is not None if kind is dict else type(document) is not kind
         return with_class(document, kind) if is_misread else document
 

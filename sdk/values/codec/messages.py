@@ -112,7 +112,7 @@ def parts_of(message: VariableValue) -> list[VariableValue]:
 def _timestamp(value: datetime) -> VariableValue:
     message = VariableValue(time_zone=times.zone_text(value) or None)
     try:
-        message.utc_timestamp.FromDatetime(value.astimezone(UTC))
+        message.utc_timestamp.FromDatetime(value if value.tzinfo is None else value.astimezone(UTC))
     except OverflowError:
         raise ValueConversionError("a TIMESTAMP lies in the years 1 to 9999 in UTC") from None
     return message

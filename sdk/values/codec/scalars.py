@@ -18,7 +18,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.values.codec import times
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson
-from konik.sdk.values.codec.tags import Tagged, untagged
+from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged, untagged, with_class
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 
 INT64_MIN, INT64_MAX = -(2**63), 2**63 - 1
@@ -160,6 +160,12 @@ class Textual(Scalar):
         self.form = kind.__name__.lower()
 
     @override
+    def write(self, value: object) -> Document:
+        # A reader of JSON converts the number, but a Decimal's variable takes only a STR.
+        is_amount = self.kind is Decimal and type(value) is int and self.dialect.is_native
+        return str(value) if is_amount else super().write(value)
+
+    @override
     def dump(self, value: Any) -> Document:
         if self.kind is not time:
             return str(value)
@@ -181,10 +187,13 @@ class Timestamp(Scalar):
 
     @override
     def dump(self, value: datetime) -> Document:
-        if not self.dialect.is_library:
+        if not self.dialect.is_library and not KEEPS_CLASSES.get():
             times.require_aware(value)
-        document = value if self.dialect.is_native else times.clock_text(value, zulu=self.dialect.is_library)
-        return times.with_tags(document, value)
+        if self.dialect.is_native:
+            return times.with_tags(value, value)
+        document = times.with_tags(times.clock_text(value, zulu=self.dialect.is_library), value)
+        # The tag tells the cluster that the sender has not merely forgotten the offset.
+        return with_class(document, datetime) if value.tzinfo is None and not self.dialect.is_library else document
 
     @override
     def parse(self, document: Document) -> datetime:

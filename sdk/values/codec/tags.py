@@ -7,6 +7,7 @@ The tags are JSON, each with its position, name and detail: `[[0,"maxlen",2],[3,
 
 * `member` has the class's name, and the number of earlier members of the union with that name.
 * `class` has a key of `KEPT_CLASSES`, for a value whose type is `Any`, or is a `Sequence` or a `Collection`.
+  A naive datetime in JSON has it under its own type too, except in pydantic and msgspec classes.
 * `maxlen` has a deque's bound.
 * `fold` has 1, `tzname` the name of a `timezone`, and `zone` the key of a `time`'s `ZoneInfo`.
 * `key`, on the item of a dict, says whether its key is JSON text, and has the key's own tags.
@@ -61,7 +62,8 @@ class Tagged:
 
 def with_class(document: Any, kind: type) -> Any:
     name = _CLASS_NAMES.get(kind)
-    return Tagged(document, "class", name) if name is not None and KEEPS_CLASSES.get() else document
+    is_needed = name is not None and KEEPS_CLASSES.get() and tagged_class(document) is not kind
+    return Tagged(document, "class", name) if is_needed else document
 
 
 def tagged_class(document: Any) -> type | None:

@@ -3,6 +3,7 @@
 from datetime import UTC, datetime, time, timedelta, timezone
 from zoneinfo import ZoneInfo
 
+from konik.api.programs.naive_timestamps import NAIVE
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged
 
@@ -37,7 +38,9 @@ def parse_datetime(text: str) -> datetime:
 
 
 def zone_text(value: datetime) -> str:
-    """The offset and zone of an aware datetime, as in `VariableValue.time_zone`."""
+    """The offset and zone of a datetime, as in `VariableValue.time_zone`."""
+    if value.tzinfo is None:
+        return NAIVE
     offset = time(tzinfo=timezone(value.utcoffset() or timedelta())).isoformat().removeprefix("00:00:00")
     text = offset + _zone_suffix(value)
     return "" if text == "+00:00" else text
@@ -45,6 +48,8 @@ def zone_text(value: datetime) -> str:
 
 def at_zone(since_epoch: timedelta, zone: str) -> datetime:
     """The instant as a datetime in the zone that `zone_text` wrote. Raises ValueError or OverflowError."""
+    if zone == NAIVE:
+        return at_zone(since_epoch, "").replace(tzinfo=None)
     offset, bracket, key = zone.partition("[")
     tzinfo = time.fromisoformat(f"00:00{offset}").tzinfo or UTC
     value = datetime(1970, 1, 1, tzinfo=tzinfo) + (since_epoch + (tzinfo.utcoffset(None) or timedelta()))

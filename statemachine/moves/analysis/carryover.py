@@ -15,7 +15,7 @@ from typing import Any, Final
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
-from konik.api.programs.serialization import dump, parse_argument
+from konik.api.programs.serialization import comparable_argument, dump
 from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.steps.traits import traits_of
 from konik.statemachine.plan.annotations import clear_annotations
@@ -233,5 +233,5 @@ def _definition(node: Node, flow: Dataflow) -> Any:
         step.ClearField(field)
     for _, part in walk(step, ""):
         if isinstance(part, VariableAssignment) and part.program:
-            part.program = dump(flow.anonymous(parse_argument(part.program)))
+            part.program = dump(flow.anonymous(comparable_argument(part.program)))
     return node.WhichOneof("node"), step

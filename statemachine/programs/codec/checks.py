@@ -107,6 +107,8 @@ class ValueCheck:
     """Whether a refusal tells a missing key and a string that is too long from a value of the wrong type."""
     refuses_masks: bool = False
     """Whether it refuses asterisks for a masked part, which a reader has sent back."""
+    is_answer: bool = False
+    """Whether a person has entered the value, who can mean neither an infinity nor a naive datetime."""
     wrong: dict[str, str] = field(default_factory=dict)
     """What is expected, by path."""
     is_complete: bool = False
@@ -178,7 +180,7 @@ class ValueCheck:
         if (
             isinstance(value, Raised)
             or _lacks_envelope(of, document)
-            or (self.is_strict and verdicts.is_unusable(value, dialect))
+            or (self.is_strict and verdicts.is_unusable(value, dialect) and not self._is_meant(value, document))
         ):
             most = self.meter.capacity.text
             is_too_long = self.names_causes and type(document) is str and len(document) > most
@@ -192,6 +194,9 @@ class ValueCheck:
             chosen = of.untyped.classes[value.cls.id]
             assert isinstance(chosen, RecordType)
             yield from () if chosen.format.is_root else self._fields(part, chosen, bare(document))
+
+    def _is_meant(self, value: Value, document: Document) -> bool:
+        return not self.is_answer and verdicts.is_meant(value, document, self.meter)
 
     def _unwrapped(self, of: WireType) -> tuple[WireType, list[Constraint]]:
         constraints: list[Constraint] = []

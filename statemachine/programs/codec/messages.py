@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final, TypeAlias
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.naive_timestamps import NAIVE
 from konik.statemachine import version
 from konik.statemachine.limits import JSON_DEPTH_MAX, USE_STORED, VALUE_DEPTH_MAX
 from konik.statemachine.programs.codec import times
@@ -109,7 +110,10 @@ def _document(value: VariableValue, meter: Meter, with_tags: bool) -> Document:
             meter.spend(60)
             stamp = value.utc_timestamp
             try:
-                return times.at_zone(timedelta(0, stamp.seconds, stamp.nanos // 1000), value.time_zone)
+                since_epoch = timedelta(0, stamp.seconds, stamp.nanos // 1000)
+                if value.time_zone == NAIVE and version.NAIVE_DATETIMES.is_in(meter.language):
+                    return (_EPOCH + since_epoch).replace(tzinfo=None)
+                return times.at_zone(since_epoch, value.time_zone)
             except ValueError, OverflowError:
                 raise value_error("the TIMESTAMP or its time zone is malformed") from None
         case "wf_run_id":
@@ -219,6 +223,9 @@ def _fill_tags(message: VariableValue, document: Document, meter: Meter, depth: 
 
 
 def _fill_timestamp(message: VariableValue, value: datetime) -> None:
+    if value.tzinfo is None:
+        message.time_zone = NAIVE
+        value = value.replace(tzinfo=UTC)
     since_epoch = value - _EPOCH
     if not _EARLIEST <= value <= _LATEST:
         raise raised("OverflowError", "a TIMESTAMP lies in the years 1 to 9999 in UTC")

@@ -21,7 +21,7 @@ from konik.statemachine.programs.codec.messages import (
     RunIdDocument,
     plain_message,
 )
-from konik.statemachine.programs.codec.tags import Tagged
+from konik.statemachine.programs.codec.tags import Tagged, with_class
 from konik.statemachine.programs.codec.wire_type import (
     ATTEMPT_COST,
     ATTEMPT_FRAMES,
@@ -337,10 +337,13 @@ class DatetimeType(ScalarType):
     @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(80 if dialect in NATIVE else 40)
-        if value.tzinfo is None and dialect not in LIBRARY:
+        is_naive = value.tzinfo is None and dialect not in LIBRARY
+        if is_naive and (meter.requires_zones or not version.NAIVE_DATETIMES.is_in(meter.language)):
             raise value_error("the datetime has no time zone; give it one, such as UTC")
-        document = value if dialect in NATIVE else times.clock_text(value, dialect in LIBRARY)
-        return times.with_tags(document, value, meter)
+        if dialect in NATIVE:
+            return times.with_tags(value, value, meter)
+        document = times.with_tags(times.clock_text(value, dialect in LIBRARY), value, meter)
+        return with_class(document, self.name, meter) if is_naive else document
 
     @override
     def is_canonical(self, document: Document, value: Value, meter: Meter, dialect: Dialect) -> bool:

@@ -3,6 +3,7 @@
 These rules are part of `checks.py`, so a change needs a new version of the state machine.
 """
 
+import math
 from datetime import datetime
 from decimal import Decimal
 from enum import Enum, auto
@@ -11,9 +12,11 @@ from typing import NamedTuple
 
 from konik.api.programs.notes import Note
 from konik.api.programs.spellings import folded
+from konik.statemachine import version
 from konik.statemachine.programs.codec.choices import UnionType
 from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
+from konik.statemachine.programs.codec.tags import CLASS, Tagged, bare
 from konik.statemachine.programs.codec.wire_type import EXACT, LAX, LIBRARY, Dialect, attempt
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter
@@ -98,6 +101,13 @@ def is_unusable(value: Value, dialect: Dialect) -> bool:
     if type(value) is datetime:
         return value.tzinfo is None and dialect not in LIBRARY
     return type(value) in (float, Decimal) and not Decimal(str(value)).is_finite()
+
+
+def is_meant(value: Value, document: Document, meter: Meter) -> bool:
+    """Whether Python code can use a value that `is_unusable` doubts, and its sender has not written it by mistake."""
+    if type(value) is datetime and version.NAIVE_DATETIMES.is_in(meter.language):
+        return type(bare(document)) is datetime or (type(document) is Tagged and document.name == CLASS)
+    return type(value) is float and math.isinf(value) and version.INFINITE_FLOATS.is_in(meter.language)
 
 
 def has_digits(number: Decimal, relation: str, bound: Decimal) -> bool:

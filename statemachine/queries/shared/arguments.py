@@ -17,6 +17,7 @@ from konik.api.pb.queries_pb2 import InputMatch, SearchWfRunRequest
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import IndexedInput
+from konik.api.programs.naive_timestamps import NAIVE
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import every_version
@@ -75,7 +76,7 @@ def _shown(value: VariableValue) -> str:
         case "bytes":
             text = f"<{len(value.bytes):,} bytes>"
         case "utc_timestamp":
-            text = value.utc_timestamp.ToJsonString()
+            text = value.utc_timestamp.ToJsonString().removesuffix("Z" if value.time_zone == NAIVE else "")
         case "wf_run_id":
             text = keys.wf_run_text(value.wf_run_id)
         case _:

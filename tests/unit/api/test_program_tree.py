@@ -25,7 +25,7 @@ def text_of(document):
 
 
 def round_trip(text):
-    code = parse_argument(text) if text.startswith('["encode"') else parse_block(text)
+    code = parse_argument(text) if text.startswith('["encode') else parse_block(text)
     assert dump(code) == text
     assert not any(isinstance(each, tree.UnknownForm) for each in walk(code))
     return code

@@ -5,7 +5,7 @@ import inspect
 import random
 import sys
 from dataclasses import dataclass
-from datetime import UTC, date, datetime
+from datetime import date, datetime
 from decimal import Decimal
 from uuid import UUID
 
@@ -78,9 +78,8 @@ def test_a_value_of_another_class_is_converted_as_between_workers(annotation, va
         (int, 2**63, "OverflowError", "64 bits"),
         (str, "\ud83d", "ValueError", "surrogate"),
         (object, range(3), "Unsupported", "sending a range"),
-        (datetime, datetime(2026, 1, 1, tzinfo=UTC).replace(tzinfo=None), "ValueError", "no time zone"),
     ],
-    ids=["str", "large", "surrogate", "range", "naive"],
+    ids=["str", "large", "surrogate", "range"],
 )
 def test_a_value_that_cannot_be_sent_raises(annotation, value, error, text):
     with fails(error, text):

@@ -204,7 +204,7 @@ class FieldChanges:
         if not self._doubts[key]:
             return
         try:
-            pending = [document_of(load(), meter := Meter())]
+            pending = [document_of(load(), meter := Meter(language=version.active(self._run.context.txn)))]
         except Raised, LimitExceeded, Incomplete:
             yield from (_finding(each.name, each.text) for each in self._doubts[key])  # It may have any of them.
             return
@@ -228,7 +228,7 @@ class MemberChanges:
         if not (members := [each for each in self._members if each.cls.id in classes]):
             return
         with suppress(Raised, LimitExceeded, Incomplete):  # It may then have any of them.
-            parts = [document_of(load(), meter := Meter())]
+            parts = [document_of(load(), meter := Meter(language=version.active(self._run.context.txn)))]
             for part in parts:
                 parts += [*part, *part.values()] if type(part) is dict else part if type(part) is list else ()
             scalars = {str(each) for each in parts if type(each) not in (dict, list)}

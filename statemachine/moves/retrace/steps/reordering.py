@@ -17,7 +17,7 @@ from konik.api.pb.retracing_pb2 import RetracingProgress
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.api.programs import tree
-from konik.api.programs.serialization import parse_argument
+from konik.api.programs.serialization import comparable_argument, parse_argument
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
@@ -104,7 +104,7 @@ def _can_become(plan: Plan, code: tree.Expression, past: object, is_new: bool) -
 
 
 def _arguments(step: NodePlan) -> list[tree.Encode | None]:
-    return [parse_argument(each.program) if each.program else None for each in requests.given(step)]
+    return [comparable_argument(each.program) if each.program else None for each in requests.given(step)]
 
 
 def _items(tracer: Tracer, thread: ThreadRun, indexes: list[int]) -> set[bytes]:

@@ -37,7 +37,7 @@ def of_answer(
 ) -> dict[str, str]:
     """Returns what is expected of each wrong part. `sent` has the fields as they were before `ingest`."""
     fuel = fuel_for(context, answer, is_strict)
-    check = _run(context, plan, described, answer, BLANK, _rounded(context, sent), fuel, is_strict)
+    check = _run(context, plan, described, answer, BLANK, _rounded(context, sent), fuel, is_strict, is_answer=True)
     return check.wrong or ({"": "a smaller answer"} if is_strict and not check.is_complete else {})
 
 
@@ -128,8 +128,10 @@ def of_value(
 
 
 def checking_session(context: Context, plan: Plan, programs: Programs, fuel: int) -> Session:
-    """A job's types are in a fixed language version, whose limits are not those of the job."""
+    """A job's types are in a fixed language version, whose limits and values are not those of the job."""
     session = Session(programs.module, GivenInputs(context, {}))
+    if plan.is_task and version.NAIVE_DATETIMES.is_active(context.txn):
+        session.meter.language = version.NAIVE_DATETIMES.version
     session.meter.capacity = plan.capacity
     session.meter.refill(fuel)
     return session
@@ -165,6 +167,7 @@ def _run(
     is_strict: bool,
     hides_keys: bool = False,
     sender: Sender | None = None,
+    is_answer: bool = False,
 ) -> ValueCheck:
     programs = plan.programs.checking if version.CHECKED_JOBS.is_active(context.txn) else plan.programs.typed
     session = checking_session(context, plan, programs, fuel)
@@ -172,6 +175,7 @@ def _run(
     if is_strict and version.CLASS_VERDICTS.is_active(context.txn):
         sender = sender or Sender.ANY
     check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, hides_keys, rounded, sender)
+    check.is_answer = is_answer
     check.names_causes = version.NAMED_CAUSES.is_active(context.txn)
     if is_strict and version.SCREENED_CHECKS.is_active(context.txn):
         check.screens = Screens(programs.notes, rounded)
