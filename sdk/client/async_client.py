@@ -76,7 +76,7 @@ from konik.sdk.resources.starts import WithOptions, for_start, set_id, start_one
 from konik.sdk.transport import stream_calls
 from konik.sdk.transport.connection import TIMEOUT_S, Connection
 from konik.sdk.values import rules
-from konik.sdk.values.conversion import to_value
+from konik.sdk.values.conversion import for_unknown_type
 from konik.sdk.workflow_function import WorkflowFunction
 lazy from konik.sdk.transport.tokens import Token
 
@@ -373,7 +373,7 @@ class Client(Connection):
         def build() -> RunWfRequest:
             for name, value in (variables or {}).items():
                 try:
-                    request.variables[name].CopyFrom(to_value(value, Any))
+                    request.variables[name].CopyFrom(for_unknown_type(value))
                 except ValueConversionError as error:
                     raise ValueConversionError(f"variable {name!r}: {error}") from error
             return request
@@ -906,7 +906,7 @@ class Client(Connection):
             wf_run_id=wf_run_id(run),
             external_event_def_id=ExternalEventDefId(name=event),
             guid=None if guid is None else _event_id(event, guid),
-            content=await owners.for_run(self, wf_run_id(run), lambda: to_value(content, Any)),
+            content=await owners.for_run(self, wf_run_id(run), lambda: for_unknown_type(content)),
         )
         await demand_receiver(self, request, needs_receiver)
         return await self.call("PutExternalEvent", request, ExternalEvent)
@@ -926,7 +926,7 @@ class Client(Connection):
         InvalidArgument if it was registered without a CorrelatedEventConfig or with another content type, and
         ValueConversionError for content that cannot be sent. `guid` is the `id` of `send`.
         """
-        value = await owners.for_key(self, event, id_text(key), lambda: to_value(content, Any))
+        value = await owners.for_key(self, event, id_text(key), lambda: for_unknown_type(content))
         request = PutCorrelatedEventRequest(
             key=id_text(key), external_event_def_id=ExternalEventDefId(name=event), content=value
         )

@@ -3,11 +3,13 @@
 import inspect
 import json
 import math
+from enum import Enum
 from functools import lru_cache
 from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Final
 
 from konik.sdk.errors import TaskException
+from konik.sdk.values.codec import members
 from konik.sdk.values.codec.secrecy import annotations_of, declares_sealed, evaluated, written_annotations
 from konik.sdk.values.narrowing import class_of
 
@@ -79,11 +81,16 @@ def _stored(error: BaseException, name: str) -> object:
 
 
 def _text(value: object) -> str:
-    is_plain = (
+    if isinstance(value, Enum) and members.is_value_enum(type(value)) and _is_plain(value.value):
+        return json.dumps([value.value, members.tag_of(value)], separators=(",", ":"))
+    return json.dumps(value) if _is_plain(value) else _LOST
+
+
+def _is_plain(value: object) -> bool:
+    return (
         value is None
         or type(value) is bool
         or (type(value) is int and -(2**63) <= value < 2**63)
         or (type(value) is float and math.isfinite(value))
         or (type(value) is str and len(value) <= STRING_CHARACTERS_MAX)
     )
-    return json.dumps(value) if is_plain else _LOST

@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from dataclasses import replace
+from enum import Enum
 from typing import Any, overload
 
 from konik.api.pb.values_pb2 import VariableValue
@@ -32,9 +33,14 @@ def to_value(value: object, declared: Any = ...) -> VariableValue:
     return compacted(_encode(value, declared, Dialect.VARIABLE))
 
 
+def for_unknown_type(value: object) -> VariableValue:
+    """Like `to_value`, if the receiver's type is unknown. That of an enum's member is usually its class, a STR."""
+    return to_value(value) if isinstance(value, Enum) and isinstance(value, int) else to_value(value, Any)
+
+
 def with_classes(value: object) -> VariableValue:
-    """Like `to_value`, if the declared type is unknown. It may be a union or a base class, so records get a tag."""
-    message = to_value(value, Any)
+    """Like `for_unknown_type`. The type may be a union or a base class, so records get a tag."""
+    message = for_unknown_type(value)
     if message is value or message.WhichOneof("value") not in ("json_obj", "json_arr"):
         return message
     return message_of(_labelled(value, document_of(message, with_tags=True)), is_in_struct=False)
@@ -109,7 +115,7 @@ def from_value(value: VariableValue, wanted: Any) -> Any: ...
 def from_value(value: VariableValue, wanted: Any = object) -> Any:
     """The Python value of a VariableValue, as the `wanted` type: a dataclass, `list[int]`, `str | None` and so on.
 
-    Without `wanted`, JSON gives dicts and lists, or the built-in classes that its tags name.
+    Without `wanted`, JSON gives dicts and lists, or the enums and built-in classes that its tags name.
     Raises ValueConversionError if the value does not fit.
     """
     try:

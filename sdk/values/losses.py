@@ -17,6 +17,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.enveloped import Enveloped
+from konik.sdk.values.codec.members import is_value_enum
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.tags import KEPT_CLASSES
 from konik.sdk.values.codec.unions import Alternatives
@@ -30,8 +31,7 @@ JSON_SCALARS: Final = frozenset({NoneType, bool, int, float, str})
 NATIVE: Final = (datetime, bytes, WfRunId, VariableValue)
 """These need no declared type if they are the whole value."""
 
-KEPT: Final = frozenset({*JSON_SCALARS, *KEPT_CLASSES.values(), list})
-"""The classes whose values need no declared type."""
+_KEPT: Final = frozenset({*JSON_SCALARS, *KEPT_CLASSES.values(), list})
 
 _CACHED_MAX: Final = 4096
 _KEY_CHARACTERS_MAX: Final = 60
@@ -54,6 +54,11 @@ def require_kept(value: object, declared: Any, subject: str) -> None:
 def losses_in(value: object, declared: Any) -> Iterator[str]:
     shape = shape_of(declared, Dialect.VARIABLE)
     return _losses(value, shape, "", _may_hide(shape))
+
+
+def is_kept(kind: type) -> bool:
+    """Whether the values of the class need no declared type."""
+    return kind in _KEPT or is_value_enum(kind)
 
 
 def lost_class(kind: type) -> str:
@@ -107,7 +112,7 @@ def _losses(value: Any, shape: Shape, path: str, hides_keys: bool) -> Iterator[s
             parts = chain(((name, key, ".keys()") for name in value), items)
         case Untyped() if kind in (list, tuple, set, frozenset):
             parts = _items(value, repeat(shape))
-        case Untyped() if kind not in KEPT:
+        case Untyped() if not is_kept(kind):
             yield (f"at {path}, " if path else "") + lost_class(kind)
         case Array() if issubclass(kind, list | tuple | set | frozenset):
             parts = _items(value, repeat(shape.item))

@@ -21,6 +21,7 @@ from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, TableFunction, Tuple, Zone
 from konik.statemachine.programs.values.mappings import Counter, Dict, FrozenSet, HashTable, Set
+from konik.statemachine.programs.values.members import is_unknown
 
 _ARRAYS: Final[dict[type, str]] = {List: "list", Tuple: "vartuple", Set: "set", FrozenSet: "frozenset"}
 _PLAIN: Final = ("any", "none", "bool", "int", "float", "str", ["list", "any"], ["dict", "str", "any"])
@@ -87,6 +88,8 @@ def _describe(runtime: Runtime, value: Value, depth: int) -> Any:
     """Returns the type JSON of a value. A collection is described by its first items."""
     runtime.spend(len(SCALAR_TYPES))
     kind, codec = type(value), runtime.definitions.codec
+    if is_unknown(value):
+        return "any"
     if isinstance(value, Record | EnumMember):
         return ["record" if kind is Record else "enum", value.cls.id]
     if isinstance(value, Opaque):

@@ -647,6 +647,8 @@ NAIVE_DATETIMES: Final = Change(9)
 """In this language version, a naive datetime travels to and from Python code. So it does to a job."""
 INFINITE_FLOATS: Final = Change(9)
 """In this language version, and for a job, the check of an input or an event accepts an infinite float."""
+TRAVELLING_ENUMS: Final = Change(9)
+"""In this language version, a tag keeps the class of a `str` or `int` enum's member where no type names it."""
 
 
 class UnknownVersion(Exception):

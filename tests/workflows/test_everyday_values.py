@@ -1,6 +1,7 @@
 """Values that Python code passes without thinking arrive as they were sent: naive datetimes, and unusual numbers."""
 
 import math
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from decimal import Decimal
@@ -102,19 +103,22 @@ def in_java(row: Row) -> None: ...
 
 
 @workflow
-def needs_instant(at: datetime, sleeps: bool) -> None:
-    if sleeps:
+def needs_instant(at: datetime, reader: str) -> None:
+    if reader == "sleep":
         sleep(at)
+    elif reader == "timeout":
+        with suppress(TimeoutError):
+            arrived.wait("key", timeout=at)
     else:
         in_java(Row(at))
 
 
-@pytest.mark.parametrize("sleeps", [False, True])
-def test_a_wait_and_a_declared_task_need_a_time_zone(sleeps):
+@pytest.mark.parametrize("reader", ["sleep", "timeout", "declared task"])
+def test_a_wait_and_a_declared_task_need_a_time_zone(reader):
     cluster = Cluster(needs_instant)
     cluster.replace(in_java, lambda row: None)
-    assert "no time zone" in outcome_of(cluster.start(needs_instant, NAIVE, sleeps))
-    aware = cluster.start(needs_instant, cluster.now, sleeps)
+    assert "no time zone" in outcome_of(cluster.start(needs_instant, NAIVE, reader))
+    aware = cluster.start(needs_instant, cluster.now, reader)
     cluster.skip(timedelta(seconds=1))
     assert aware.status == "COMPLETED"
 

@@ -223,4 +223,4 @@ def test_a_property_is_inherited_by_a_subclass_that_the_workflow_does_not_name()
     cluster = Cluster(flow, retries=False)
     overridden, member = (outcome_of(cluster.start(flow, n)) for n in (3, 4))
     assert overridden.startswith("Unsupported: Overriding.is_ours may differ from ApiError.is_ours")
-    assert member.startswith("Unsupported: Gateway.status_code has not arrived") and "enum member" in member
+    assert member == "True"

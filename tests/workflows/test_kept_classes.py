@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
-from enum import StrEnum
+from enum import Enum
 from typing import Annotated, Any
 from unittest.mock import patch
 from uuid import UUID
@@ -49,7 +49,7 @@ KEYS = [each for each in HASHABLE if each != "2027-01-05"]  # It has the JSON of
 LEAVES = [*HASHABLE, {date(2027, 1, 6)}, Counter({8: 2}), {"$float": "nan"}, {"$int": "5"}, (), [], {}]
 
 
-class Color(StrEnum):
+class Color(Enum):
     RED = "red"
 
 

@@ -18,7 +18,7 @@ from konik.sdk.compiler.types import Annotation, class_of, element_of, item_of
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import narrowing
 from konik.sdk.values.annotations import may_be_none
-from konik.sdk.values.losses import KEPT, losses_in, lost_class
+from konik.sdk.values.losses import is_kept, losses_in, lost_class
 from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, TupleOf, Type, without_none
@@ -249,7 +249,8 @@ class _SentValues:
                 pass
 
     def _losses_of_dump(self, record: tree.Expression) -> Iterator[str]:
-        return map(lost_class, _enums_in(class_of(self._values.type_of(record)), ()))
+        enums = _enums_in(class_of(self._values.type_of(record)), ())
+        return (lost_class(kind) for kind in enums if not is_kept(kind))
 
     def _pairs(self, code: walker.Code, wanted: Type) -> list[tree.Pair]:
         match ir.built(code):
@@ -318,7 +319,7 @@ def _losses_of_type(annotation: Annotation, wanted: Type) -> Iterator[str]:
     if issubclass(kind, Mapping):
         yield from _losses_of_type(element_of(annotation), key)
         yield from _losses_of_type(item_of(annotation, None), item)
-    elif wanted == "any" and kind not in KEPT and not isabstract(kind):
+    elif wanted == "any" and not is_kept(kind) and not isabstract(kind):
         yield lost_class(kind)
     elif wanted != "any" or kind in (list, tuple, set, frozenset):
         yield from _losses_of_type(element_of(annotation), item)

@@ -64,7 +64,7 @@ class Enumeration(Shape):
 
     @override
     def read(self, document: Document, exact: bool) -> Any:
-        raw = self.compile(Any, self.dialect).read(document, exact)
+        raw = self.compile(Any, self.dialect).read(untagged(document), exact)
         if type(raw) not in MEMBER_VALUES:
             raise self.misfit(document)
         member = self._by_text.get(str(raw))

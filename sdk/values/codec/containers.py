@@ -5,13 +5,14 @@ import typing
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
+from enum import Enum
 from functools import cached_property
 from types import NoneType
 from typing import Any, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import substituted, type_bindings
-from konik.sdk.values.codec import generated
+from konik.sdk.values.codec import generated, members
 from konik.sdk.values.codec.scalars import escaped
 from konik.sdk.values.codec.secrecy import declares_sealed, evaluated, writable
 from konik.sdk.values.codec.shape import (
@@ -26,7 +27,16 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
-from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged, join, split, tagged_class, untagged, with_class
+from konik.sdk.values.codec.tags import (
+    KEEPS_CLASSES,
+    Tagged,
+    join,
+    member_tag,
+    split,
+    tagged_class,
+    untagged,
+    with_class,
+)
 from konik.sdk.values.narrowing import class_of, is_list, is_plain_dict, is_plain_list
 from konik.sdk.values.records import hints_of
 
@@ -45,6 +55,8 @@ class Untyped(Shape):
         kind = type(value)
         if kind in _UNCHANGED:
             return value
+        if isinstance(value, Enum) and KEEPS_CLASSES.get() and members.is_value_enum(class_of(value)):
+            return Tagged(self.write(value.value), "class", list(members.tag_of(value)))
         # The receiver may be a builder workflow, which would take a naive TIMESTAMP for an instant.
         is_text = type(value) is datetime and value.tzinfo is None and self.dialect.is_native
         document = self.compile(kind, Dialect.JSON if is_text else self.dialect).dump(value)
@@ -67,6 +79,8 @@ class Untyped(Shape):
         if kind is Tagged:
             if (kept := tagged_class(document)) is not None:
                 return self.compile(kept, self.dialect).read(document.document, exact=False)
+            if (tag := member_tag(document)) is not None:
+                return members.member_or_value(tag, document.document)
             return self.read_other(document, exact)
         if kind is not list and kind is not dict:
             return document

@@ -8,6 +8,7 @@ import math
 from abc import abstractmethod
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from enum import Enum
 from types import NoneType
 from typing import Any, override
 from uuid import UUID
@@ -47,6 +48,13 @@ class Scalar(Shape):
     def __init__(self, kind: type, dialect: Dialect, compile: Compiler) -> None:
         super().__init__(kind, dialect, compile)
         self.verbatim = (kind,) if kind in (NoneType, bool, str, int, float) else ()
+
+    @override
+    def write_undeclared(self, value: object) -> Document:
+        # As a whole value, an `IntEnum` would otherwise become a STR.
+        if self.kind in (int, float) and isinstance(value, Enum) and isinstance(value, int):
+            return self.write(int(value))
+        return super().write_undeclared(value)
 
     @override
     def describe(self, describer: Describer) -> TypeJson:

@@ -8,6 +8,7 @@ The tags are JSON, each with its position, name and detail: `[[0,"maxlen",2],[3,
 * `member` has the class's name, and the number of earlier members of the union with that name.
 * `class` has a key of `KEPT_CLASSES`, for a value whose type is `Any`, or is a `Sequence` or a `Collection`.
   A naive datetime in JSON has it under its own type too, except in pydantic and msgspec classes.
+  For a member of a `StrEnum` or an `IntEnum`, it has the list of `api/programs/enum_tags.py`.
 * `maxlen` has a deque's bound.
 * `fold` has 1, `tzname` the name of a `timezone`, and `zone` the key of a `time`'s `ZoneInfo`.
 * `key`, on the item of a dict, says whether its key is JSON text, and has the key's own tags.
@@ -28,6 +29,7 @@ from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.programs import enum_tags
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 
@@ -44,7 +46,7 @@ KEPT_CLASSES: Final[dict[str, type]] = {
     **{kind.__name__.lower(): kind for kind in (Decimal, UUID, date, time, datetime, timedelta, bytes)},
     **{kind.__name__: kind for kind in (tuple, set, frozenset, dict, Counter, WfRunId)},
 }
-"""The classes that a tag can name. All are built in, so that no sender chooses which constructor its receiver runs."""
+"""The classes that a tag can name, apart from enums. No sender may choose which constructor its receiver runs."""
 _CLASS_NAMES: Final = {kind: name for name, kind in KEPT_CLASSES.items()}
 
 KEEPS_CLASSES: Final = ContextVar("keeps_classes", default=True)
@@ -69,6 +71,11 @@ def with_class(document: Any, kind: type) -> Any:
 def tagged_class(document: Any) -> type | None:
     is_class = type(document) is Tagged and document.name == "class" and type(document.detail) is str
     return KEPT_CLASSES.get(document.detail) if is_class else None
+
+
+def member_tag(document: Tagged) -> enum_tags.MemberTag | None:
+    is_member = document.name == "class" and type(document.document) in (str, int)
+    return enum_tags.parse(document.detail) if is_member else None
 
 
 def split(document: Any) -> tuple[Any, Tags]:

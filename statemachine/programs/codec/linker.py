@@ -55,7 +55,8 @@ class Codec:
     def __init__(self, classes: Classes, call: Callable[[str, Meter], Value] | None = None) -> None:
         self.classes = classes
         self._call = call
-        self._any = AnyType()
+        self._any = AnyType(classes)
+        self.enums = self._any.enums
         self._records: dict[str, RecordType] = {}
         self._enums: dict[str, EnumType] = {}
         for class_id, cls in classes.items():

@@ -196,6 +196,8 @@ class _AnyShape(PartShape):
         plain = bare(document)
         if type(plain) not in (list, dict):
             reading = _tag_meter()
+            if version.TRAVELLING_ENUMS.is_in(meter.language):
+                reading.language = meter.language
             try:
                 return self._untyped.read(document, reading, self._dialect, LAX)
             except Raised:
@@ -567,7 +569,7 @@ class ModuleShapes:
         shape: ContainerShape
         match node:
             case "any":
-                return _AnyShape(cache(partial(self._untyped, dialect)), self._codec.link(node), dialect)
+                return _AnyShape(cache(partial(self._untyped, dialect)), self._current.link(node), dialect)
             case str(name) if (pattern := patterns.scalar(name, dialect)) is not None:
                 return _ScalarShape(pattern, *_PARSERS[name]) if name in _PARSERS else PartShape(pattern)
             case ["enum" | "literal", *_] if dialect == INNER[dialect]:
@@ -593,7 +595,7 @@ class ModuleShapes:
             case ["dict", "str" | "any" as key, item]:
                 guard = r'(?!\{"\$)' if key == "any" else ""  # See `patterns.ANY`.
                 pattern = guard + patterns.members(f"{patterns.STRING}:{part(item).pattern}")
-                shape = _DictShape(pattern, {}, part(item), self._codec.link(node))
+                shape = _DictShape(pattern, {}, part(item), self._current.link(["dict", key, "any"]))
                 shape.test = bounds.of_each(part(item).test)
             case ["typeddict", fields, _]:
                 known = {key: part(each) for key, each in fields.items()}

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import count
 from typing import Any, Final, TypeAlias
 
-from konik.api.programs import tag_groups
+from konik.api.programs import enum_tags, tag_groups
 from konik.statemachine import version
 from konik.statemachine.programs.errors import value_error
 from konik.statemachine.programs.meter import Meter
@@ -54,6 +54,12 @@ def class_name(document: Tagged, meter: Meter) -> str:
     """Returns the name in a tag of `with_class`, or an empty string for any other tag."""
     is_class = document.name == CLASS and type(document.detail) is str
     return document.detail if is_class and version.KEPT_CLASSES.is_in(meter.language) else ""
+
+
+def member_tag(document: Tagged, meter: Meter) -> enum_tags.MemberTag | None:
+    """Returns the tag of an enum's member, or None for any other tag."""
+    is_member = document.name == CLASS and type(document.document) in (str, int)
+    return enum_tags.parse(document.detail) if is_member and version.TRAVELLING_ENUMS.is_in(meter.language) else None
 
 
 def as_unset(document: Any, meter: Meter) -> Tagged:

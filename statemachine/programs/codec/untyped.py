@@ -9,7 +9,18 @@ from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, compact, parse
 from konik.statemachine.programs.codec.scalars import SCALAR_TYPES
-from konik.statemachine.programs.codec.tags import Tagged, Tags, bare, class_name, join, split, tagged, with_class
+from konik.statemachine.programs.codec.tags import (
+    CLASS,
+    Tagged,
+    Tags,
+    bare,
+    class_name,
+    join,
+    member_tag,
+    split,
+    tagged,
+    with_class,
+)
 from konik.statemachine.programs.codec.wire_type import (
     JSON,
     LAX,
@@ -27,7 +38,8 @@ from konik.statemachine.programs.codec.wire_type import (
 from konik.statemachine.programs.errors import Raised, type_error, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values.classes import EnumMember
+from konik.statemachine.programs.values import members
+from konik.statemachine.programs.values.classes import Classes, EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, type_name
 from konik.statemachine.programs.values.mappings import Counter, Dict
 from konik.statemachine.programs.values.packed import Packable, Packed
@@ -97,8 +109,9 @@ class AnyType(WireType):
 
     name = description = "any"
 
-    def __init__(self) -> None:
+    def __init__(self, classes: Classes) -> None:
         super().__init__(self)
+        self.enums = members.EnumIndex(classes)
         self.scalars = {name: make(self) for name, make in SCALAR_TYPES.items()}
         self.run_id = RunIdType(self, RUN_ID, self.scalars["str"])
         self.classes: dict[str, WireType] = {}
@@ -125,6 +138,8 @@ class AnyType(WireType):
         if kind is Tagged:
             if (of := self._by_tag.get(class_name(document, meter))) is not None:
                 return of.read(document, meter, dialect, max(tolerance, LAX))
+            if (tag := member_tag(document, meter)) is not None:
+                return self.enums.member(tag, self.read(document.document, meter, dialect, tolerance), meter)
             return self.read_other(document, meter, dialect, tolerance)
         if kind is dict and len(document) == 1:
             for name in ("float", "int"):
@@ -150,7 +165,8 @@ class AnyType(WireType):
 
     @override
     def encode(self, value: Value, meter: Meter) -> VariableValue:
-        _require_class(value, meter)  # A packed record is not written again.
+        if not _keeps_member(value, meter, VARIABLE):
+            _require_class(value, meter)  # A packed record is not written again.
         return super().encode(value, meter)
 
     @override
@@ -158,7 +174,12 @@ class AnyType(WireType):
         if dialect != VARIABLE and (scalar := self._json_scalars.get(type(value))) is not None:
             meter.spend(_WRITE_COST)
             return scalar.dump(value, meter, dialect)
+        if _keeps_member(value, meter, dialect):
+            meter.spend(members.TAG_COST)
+            return tagged(self.write(value.value, meter, dialect), CLASS, list(members.tag_of(value)), meter)
         _require_class(value, meter)
+        if members.is_unknown(value):
+            return self.write(str(value.value), meter, dialect)  # As `EnumType` writes a whole value.
         document = self._write(value, meter, dialect)
         name = self._tag_of(value, document)
         return document if name is None else with_class(document, name, meter)
@@ -212,8 +233,14 @@ class AnyType(WireType):
         raise unsupported(f"sending a {type_name(value)} object")
 
 
+def _keeps_member(value: Value, meter: Meter, dialect: Dialect) -> bool:
+    """A reader that may have only JSON gets a whole member as a STR, as it does where the class is declared."""
+    is_tagged = members.is_value_member(value) and version.TRAVELLING_ENUMS.is_in(meter.language)
+    return is_tagged and (meter.requires_classes or dialect not in NATIVE)
+
+
 def _require_class(value: Value, meter: Meter) -> None:
-    """A tag names only built-in classes, because a sender must not choose which constructor its receiver runs."""
+    """A tag names only enums and built-in classes: a sender must not choose which constructor its receiver runs."""
     if not meter.requires_classes:
         return
     refuse_envelope(value)

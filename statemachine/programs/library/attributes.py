@@ -17,6 +17,7 @@ from konik.statemachine.programs.operations.exception_arguments import arguments
 from konik.statemachine.programs.operations.formatting import Template
 from konik.statemachine.programs.operations.text import class_name, class_of, member_name
 from konik.statemachine.programs.runtime import Runtime
+from konik.statemachine.programs.values import members
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
@@ -105,6 +106,7 @@ def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
     if type(value) is Record and name in value.fields:
         return value.get(name)
     runtime.spend(4)
+    members.require_known(value, f".{name}")
     cls = class_of(runtime, value)
     if type(value) is Error and name not in _OF_EVERY_ERROR and version.ERROR_ATTRIBUTES.is_in(runtime.language):
         if (own := exception_attributes.find(runtime, value, name)) is not GAP:
@@ -131,6 +133,7 @@ def _has_own(runtime: Runtime, value: Value, name: str, /) -> bool:
     """The part of `hasattr` that depends on the instance. The compiler tests for the classes that have the name."""
     runtime.spend(8 + len(name) // 8)
     require_open(value)
+    members.require_known(value, "hasattr()")
     if type(value) is Error:
         return exception_attributes.has(runtime, value, name)
     if type(value) is Record and name in value.fields:

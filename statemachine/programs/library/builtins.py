@@ -13,7 +13,7 @@ from konik.statemachine.programs.operations.formatting import format_value
 from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.operations.text import charged, to_ascii, to_repr
 from konik.statemachine.programs.runtime import Lambda, Runtime
-from konik.statemachine.programs.values import iteration
+from konik.statemachine.programs.values import iteration, members
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.iteration import (
     DONE,
@@ -66,6 +66,7 @@ def _format(runtime: Runtime, value: Value, specification: str = "", /) -> str:
 @function("type")
 def type_of(runtime: Runtime, value: Value, /) -> Value:
     require_open(value)
+    members.require_known(value, "type()")
     if isinstance(value, (Record, EnumMember)):
         return value.cls
     if isinstance(value, Iterator) and value.python_name == "iterator":

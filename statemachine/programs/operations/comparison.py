@@ -12,6 +12,7 @@ from konik.statemachine.programs.errors import raised, type_error, unsupported, 
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.search_index import SearchIndex
+from konik.statemachine.programs.values import members
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, UserClass
 from konik.statemachine.programs.values.decimals import in_context
 from konik.statemachine.programs.values.iteration import each, is_iterable, items_of, length
@@ -69,7 +70,11 @@ def identical(meter: Meter, a: Value, b: Value) -> bool:
     if a is None or kind is bool or isinstance(a, (HeapObject, UserClass)):
         return a is b
     if kind is EnumMember:
-        return a.cls is b.cls and a.value == b.value
+        if a.value != b.value:
+            return False
+        for member in (a, b):
+            members.require_known(member, "`is`")
+        return a.cls is b.cls
     # NaN is unequal to itself, but two NaNs may still be one object.
     if not equal(meter, a, b) and not (_is_nan(a) and _is_nan(b)):
         return False

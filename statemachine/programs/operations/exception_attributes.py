@@ -8,12 +8,15 @@ import math
 from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
+from konik.api.programs import enum_tags
 from konik.api.programs.class_names import bare
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.programs import documents
 from konik.statemachine.programs.errors import Error, InvalidProgram, raised, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.runtime import Runtime
+from konik.statemachine.programs.values import members
 from konik.statemachine.programs.values.kinds import Expired, type_name
 from konik.statemachine.programs.values.mappings import GAP, Dict
 
@@ -39,15 +42,15 @@ def put(meter: Meter, error: Error, name: str, value: Value) -> None:
     loaded(error.attributes).put(meter, name, value)
 
 
-def find(meter: Meter, error: Error, name: str) -> Value:
+def find(runtime: Runtime, error: Error, name: str) -> Value:
     """Returns the instance's attribute, or GAP if it has none. Raises Unsupported for one that has not arrived."""
     if error.attributes is None and (stored := loaded(error.failure)):
-        meter.spend(10 + len(stored) // 32)
+        runtime.spend(10 + len(stored) // 32)
         if text := Failure.FromString(stored).attributes:
-            error.attributes = _parse(meter, text)
+            error.attributes = _parse(runtime, text)
     if error.attributes is None:
         return GAP
-    value = loaded(error.attributes).get(meter, name)
+    value = loaded(error.attributes).get(runtime, name)
     if type(value) is Expired:
         raise raised(
             "Unsupported",
@@ -57,13 +60,13 @@ def find(meter: Meter, error: Error, name: str) -> Value:
     return value
 
 
-def has(meter: Meter, error: Error, name: str) -> bool:
+def has(runtime: Runtime, error: Error, name: str) -> bool:
     """Whether the exception has the attribute or a reported property of that name, even if its value is lost."""
-    if find(meter, error, f"{name}()") is not GAP or (
-        error.attributes is not None and loaded(error.attributes).has(meter, name)
+    if find(runtime, error, f"{name}()") is not GAP or (
+        error.attributes is not None and loaded(error.attributes).has(runtime, name)
     ):
         return True
-    if error.attributes is not None and not are_known(meter, error):
+    if error.attributes is not None and not are_known(runtime, error):
         raise unsupported(f"testing for {error.classes[0]}.{name}, whose attributes have not all arrived,")
     return False
 
@@ -84,14 +87,29 @@ def are_known(meter: Meter, error: Error) -> bool:
     return not loaded(error.attributes).has(meter, _OTHERS)
 
 
-def _parse(meter: Meter, text: str) -> Dict:
+def _parse(runtime: Runtime, text: str) -> Dict:
     """Any worker may have written the text."""
-    meter.spend(len(text))
+    runtime.spend(len(text))
     try:
         document = documents.expect(dict, documents.parse(text), "attributes")
     except InvalidProgram:
         document = {_OTHERS: []}
-    return Dict(meter, [(name, value if _is_plain(value) else _LOST) for name, value in document.items()])
+    return Dict(runtime, [(name, _read(runtime, value)) for name, value in document.items()])
+
+
+def _read(runtime: Runtime, document: object) -> Value:
+    """An enum's member is a list of its value and its tag. Any other list stands for a lost attribute."""
+    match document:
+        case [str() | int() as value, detail] if version.TRAVELLING_ENUMS.is_in(runtime.language):
+            if (tag := enum_tags.parse(detail)) is not None and _is_plain(value) and type(value) is not bool:
+                return runtime.definitions.codec.enums.member(tag, value, runtime)
+    return document if _is_plain(document) else _LOST
+
+
+def _written(meter: Meter, value: Value) -> object:
+    if members.is_value_member(value) and _is_plain(value.value) and version.TRAVELLING_ENUMS.is_in(meter.language):
+        return [value.value, members.tag_of(value)]
+    return value if _is_plain(value) else []
 
 
 def attach(meter: Meter, error: Error, failure: Failure) -> None:
@@ -100,7 +118,7 @@ def attach(meter: Meter, error: Error, failure: Failure) -> None:
         return
     entries: list[str] = []
     for name, value in loaded(error.attributes).pairs(meter):
-        entries.append(f"{json.dumps(name)}:{json.dumps(value if _is_plain(value) else [])}")
+        entries.append(f"{json.dumps(name)}:{json.dumps(_written(meter, value))}")
         meter.spend_text(len(entries[-1]))
     entries.sort(key=lambda each: (len(each), each))
     kept, free = list[str](), limits.FAILURE_ATTRIBUTES_BYTES_MAX - len(ALL_LOST)

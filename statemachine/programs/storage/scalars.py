@@ -1,12 +1,15 @@
 """The stored text of the immutable values that JSON cannot express. Its first letter names the class."""
 
+import json
 from collections.abc import Callable
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from functools import lru_cache
 from typing import Final
 
+from konik.api.programs.enum_tags import MemberTag
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.values import members
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, UserClass
 from konik.statemachine.programs.values.growing_text import GrowingText
 from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, TableFunction, Uuid, Zone, type_name
@@ -55,6 +58,8 @@ def _range(text: str) -> range:
 
 
 def _member_text(member: EnumMember) -> str:
+    if members.is_unknown(member):
+        return "E" + json.dumps([member.value, *members.tag_of(member)], separators=(",", ":"))
     identifier = f"#{member.value}" if member.name is None else f".{member.name}"
     return f"e{len(member.cls.id)} {member.cls.id}{identifier}"
 
@@ -66,6 +71,16 @@ def _member(classes: Classes, text: str) -> Value:
     if isinstance(cls, EnumClass):
         member = cls.find(int(identifier[1:])) if identifier[0] == "#" else cls.members.get(identifier[1:])
     return member or Expired("a member of an enum that has changed")
+
+
+def _unknown_member(classes: Classes, text: str) -> Value:
+    """A migration may have brought its class."""
+    value, *detail = json.loads(text)
+    tag = MemberTag(*detail)
+    cls = classes.get(tag.class_name)
+    if isinstance(cls, EnumClass) and cls.digest == tag.digest and (member := members.member_in(cls, tag, value)):
+        return member
+    return members.unknown_member(tag, value)
 
 
 _WRITERS: Final[dict[type, Callable[[Value], str]]] = {
@@ -119,4 +134,6 @@ def scalar(classes: Classes, text: str) -> Value:
         return read(text[1:])
     if text[0] == "e":
         return _member(classes, text[1:])
+    if text[0] == "E":
+        return _unknown_member(classes, text[1:])
     return classes.get(text[1:]) or Expired("a class that was removed")

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
 
+from konik.api.programs import enum_tags
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported
 from konik.statemachine.programs.objects import Value
@@ -81,6 +82,8 @@ class EnumClass(UserClass):
     """By the value's text, because the host's hashes of numbers can be made to collide."""
     mask: int = 0
     """All bits that the members of a flag class define."""
+    digest: str = ""
+    """Tells it from another enum with its name."""
 
     def canonical(self) -> list[EnumMember]:
         """Returns the members that iteration yields: no aliases, and of flags only the single bits."""
@@ -160,6 +163,7 @@ def _link_class(class_id: str, entry: Any) -> UserClass:
             raise InvalidProgram(f"the mixin of class {class_id} must be str, int or null")
         cls = EnumClass(*common, entry.get("mixin"), option(entry, "plain_str", False), option(entry, "flag", False))
         _add_members(cls, entry.get("members"))
+        cls.digest = enum_tags.digest_of(entry["members"])
         return cls
     if kind == "exception":
         mro = expect_names(entry.get("mro"), f"the mro of class {class_id}", ANCESTORS_MAX)
