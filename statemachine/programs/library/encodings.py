@@ -6,7 +6,8 @@ The SDK's workflow code (`sdk/compiler/library/`) gives them the signatures and 
 import base64
 import hashlib
 import re
-from typing import Final
+from collections.abc import Callable
+from typing import Any, Final
 from urllib.parse import quote_from_bytes
 
 from konik.statemachine import version
@@ -19,9 +20,9 @@ from konik.statemachine.programs.values.kinds import List
 from konik.statemachine.yielding import sections, yield_after
 
 _FIXED_SIZE: Final = frozenset("md5 sha1 sha224 sha256 sha384 sha512 sha3_224 sha3_256 sha3_384 sha3_512".split())
-_CHOSEN_SIZE: Final = {"blake2b": hashlib.blake2b, "blake2s": hashlib.blake2s}
+_CHOSEN_SIZE: Final[dict[str, Callable[..., Any]]] = {"blake2b": hashlib.blake2b, "blake2s": hashlib.blake2s}
 _ENCODERS: Final = {32: base64.b32encode, 64: base64.b64encode}
-_DECODERS: Final = {32: base64.b32decode, 64: base64.b64decode}
+_DECODERS: Final[dict[int, Callable[[bytes], bytes]]] = {32: base64.b32decode, 64: base64.b64decode}
 _GROUP_DIGITS: Final = {32: 8, 64: 4}
 _OTHERS: Final = {
     32: re.sub(rb"[A-Z2-7]", b"", bytes(range(256))),

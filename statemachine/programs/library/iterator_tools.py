@@ -49,7 +49,7 @@ def _islice(runtime: Runtime, source: Value, first: Value, second: Value = ABSEN
     stop = bound(first if second is ABSENT else second, 0, f"Stop argument for islice() {allowed}")
     start = bound(None if second is ABSENT else first, 0, f"Indices for islice() {allowed}")
     stride = bound(step, 1, "Step for islice() must be a positive integer or None.")
-    return tools.Slice(runtime, iterator(runtime, source), start or 0, stop, stride or 1)
+    return tools.LazySlice(runtime, iterator(runtime, source), start or 0, stop, stride or 1)
 
 
 @_tool("batched")

@@ -84,7 +84,7 @@ _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
     "repeat": (Repeat, ("item", "left")),
     "zip": (Zip, ("inners", "strict")),
     "chain": (iterator_tools.Chain, ("parts", "current")),
-    "islice": (iterator_tools.Slice, ("inner", "taken", "following", "stop", "step")),
+    "islice": (iterator_tools.LazySlice, ("inner", "taken", "following", "stop", "step")),
     "batched": (iterator_tools.Batches, ("inner", "size", "strict")),
     "pairwise": (iterator_tools.Pairs, ("inner", "is_started", "previous")),
     "zip_longest": (iterator_tools.LongestZip, ("inners", "fill")),

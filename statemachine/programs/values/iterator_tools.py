@@ -40,7 +40,7 @@ class Chain(Iterator):
         return item
 
 
-class Slice(Iterator):
+class LazySlice(Iterator):
     """`taken` counts the items of `inner` so far, and `following` is the position of the next item to give."""
 
     __slots__ = ("following", "inner", "step", "stop", "taken")

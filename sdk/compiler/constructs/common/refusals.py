@@ -38,7 +38,7 @@ _NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
 _CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or `first(lambda: a(), lambda: b())`"
 _DEFINITION = "is a definition. Write it at the top level of the module"
 _REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
-_VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class with keywords, or build it in a @task"
+_VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class or model_validate(), or use a @task"
 
 
 def _named(reason: str, **packages: str) -> dict[str, str]:
