@@ -269,7 +269,7 @@ async def _failure(
             log.info("%s (%s) was cancelled by its workflow", task.name, context.idempotency_key)
             return reports.failure(stage, CANCELLED)
         is_hidden = _is_secret(task, context, error)
-        has_returned = stage is RESULT and not isinstance(error, SkippedWork | ValueAccessError)
+        has_returned = stage is RESULT and not isinstance(error, SkippedWork)
         if isinstance(error, RetryAfter) and stage is FUNCTION:
             report = reports.raised(error, is_sealed=is_hidden)
             if context.is_cancelled or not failure_log.is_final(scheduled, report, elapsed_s):

@@ -199,8 +199,9 @@ class Run[R]:
         """Returns the current inputs and variables of the workflow's body by name, as their Python types.
 
         A variable that has no value yet is None, a masked one is `"*****"`, and one of more than 8 MB is `...`. With
-        `at`, they are the values with which that step began. A step is a task, an event, a form's class or a child
-        workflow, its name, or its position. A name stands for its latest step.
+        `at`, they are the values with which that step began, and those beyond a total of 1.75 MB are `...`. A step is a
+        task, an event, a form's class or a child workflow, its name, or its position. A name stands for its latest
+        step.
         """
         require_values(await self._read())
         if at is None:

@@ -106,7 +106,8 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
 
 def _unless_lost(task: Task, status: TaskStatus) -> TaskStatus:
     """A call whose result is lost has done its work. Its step finds out whether the code needs the result."""
-    if status != TASK_OUTPUT_SERDE_ERROR or not task.attempt.error.is_result_lost:
+    is_final = status == TASK_OUTPUT_SERDE_ERROR or (status == TASK_FAILED and not attempts.may_retry(task))
+    if not is_final or not task.attempt.error.is_result_lost:
         return status
     return TASK_SUCCESS if (plan := task.plan) is not None and plan.outlasts_lost_results else status
 

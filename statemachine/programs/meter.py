@@ -63,6 +63,8 @@ FUEL_MAX: Final = SMALL.fuel
 UNLIMITED: Final = 2**62
 """The fuel for work that is bounded by other means."""
 
+_SESSION: Final = "the code between two steps"
+
 _PORTION: Final = 30_000
 """The fuel between two yield points."""
 
@@ -112,6 +114,7 @@ class Meter:
         "requires_zones",
         "search_indexes",
         "stack",
+        "subject",
         "withheld",
         "_floor",
         "_on_slice_end",
@@ -133,6 +136,8 @@ class Meter:
         self._on_slice_end: Callable[[], object] | None = None
         self.granted = self.limit = fuel
         """All fuel that the meter has got, and that of its last refill."""
+        self.subject = _SESSION
+        """What the last refill was for, as an error names it."""
         self.stack = 0
         self.has_hashed_records = False
         """See `Header.record_keys`. Hashing knows its session only as a meter."""
@@ -156,8 +161,9 @@ class Meter:
         """The fuel that was spent since the meter was created, across refills."""
         return self.granted - self.fuel - self.withheld
 
-    def refill(self, fuel: int | None = None) -> None:
+    def refill(self, fuel: int | None = None, subject: str = _SESSION) -> None:
         """Replaces what is left, by default with the fuel of one session."""
+        self.subject = subject
         if fuel is None:
             fuel = self.capacity.fuel
         self.granted += fuel - self.fuel - self.withheld
@@ -197,7 +203,7 @@ class Meter:
             # The work is not done, so a huge request does not count in full.
             self.fuel, self.withheld, self._floor = min(self.left + cost, 0) - 1, 0, 0
             most = self.limit if version.LARGE_RUNS.is_in(self.language) else FUEL_MAX  # The text is stored.
-            raise LimitExceeded(f"the code between two steps exceeded the fuel limit of {most:,} units")
+            raise LimitExceeded(f"{self.subject} exceeded the fuel limit of {most:,} units")
         self._take_portion()
 
     def _take_portion(self) -> None:

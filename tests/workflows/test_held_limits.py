@@ -9,7 +9,7 @@ from konik.api.pb.ids_pb2 import VariableId
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.variable_pb2 import Variable
-from konik.sdk import KonikError, from_value, parallel, sleep, task, undo, workflow
+from konik.sdk import KonikError, from_value, parallel, sleep, task, undo, wait_until, workflow
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.computations import queue
 from konik.statemachine.programs import meter
@@ -192,3 +192,35 @@ def test_a_variable_that_is_too_large_for_its_list_is_read_alone_from_a_snapshot
     run.set(numbers=[1])
     assert from_value(fiber.run(read, lambda: False).value) == [*range(2_000)]
     assert run.variables["numbers"] == [1] and not paused(cluster.engine.machine)
+
+
+def test_a_run_that_is_held_in_a_condition_continues_on_corrected_code():
+    @workflow(name="settle")
+    def endless() -> int:
+        payment = charge()
+        wait_until(lambda: any(number < 0 for number in range(10**9)), timeout=DAY)
+        return payment
+
+    @workflow(name="settle")
+    def corrected() -> int:
+        payment = charge()
+        wait_until(lambda: payment > 0, timeout=DAY)
+        return payment
+
+    cluster = Cluster(endless)
+    run = cluster.start(endless)
+    assert run.is_held
+    cluster.deploy(corrected, migrate=True)
+    assert (run.result, names(cluster)) == (1, ["charge"])
+
+
+def test_a_variable_that_is_too_large_for_an_earlier_step_is_marked(monkeypatch):
+    @workflow
+    def padding() -> None:
+        text = "x" * 5_000
+        report(len(text))
+        sleep(DAY)
+
+    run = Cluster(padding).start(padding)
+    monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 8_000)
+    assert run.variables(at=report) == {"text": ...}

@@ -10,7 +10,7 @@ import pytest
 
 from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
-from konik.sdk import Masked, Sealed, configure_values, parallel, sleep, task, task_context, undo, workflow
+from konik.sdk import Masked, Sealed, Stored, configure_values, parallel, sleep, task, task_context, undo, workflow
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 
@@ -182,6 +182,22 @@ def test_a_held_run_stays_held_after_a_migration():
     assert cluster.migrate(later).moved == 1 and run.is_held
     run.rescue()
     assert run.result == 10
+
+
+def test_a_result_that_cannot_be_stored_is_lost_after_the_last_retry():
+    @task(retries=1)
+    def scan() -> Annotated[bytes, Stored()]:
+        return bytes(100_000)
+
+    @workflow
+    def scanning() -> Annotated[bytes, Stored()]:
+        undo(release, "o-1")
+        return scan()
+
+    cluster, run = started(scanning)
+    cluster.skip(DAY)
+    assert run.is_held and cluster.calls == [("scan",)] * 2
+    assert "KONIK_OBJECTS" in cluster.incidents()[0].error
 
 
 def test_a_job_fails_because_any_client_may_read_its_result():

@@ -13,6 +13,7 @@ from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, LHStatus
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.repairs_pb2 import StepVariables
+from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.repair import step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -119,12 +120,16 @@ def _variables_at(step: NodeRunId, found: StepVariables) -> str:
     version = f"{found.wf_spec_id.name} {version_text(found.wf_spec_id)}"
     lines = [f"[bold]Variables at step #{step.position}{thread}[/], computed by {version}"]
     for each in found.variables:
-        before, after = (
-            escape(shown(value)) if value.ByteSize() else "[dim]no value[/]" for value in (each.before, each.after)
-        )
+        before, after = map(_past_value, (each.before, each.after))
         if each.before.ByteSize() or each.is_changed:
             lines.append(f"  {escape(each.name)} = {before}" + (f"  [bold]->[/] {after}" if each.is_changed else ""))
     return "\n".join(lines)
+
+
+def _past_value(value: VariableValue) -> str:
+    if value.HasField("omitted_bytes"):
+        return "[dim]too large to show for an earlier step[/]"
+    return escape(shown(value)) if value.ByteSize() else "[dim]no value[/]"
 
 
 def _head(page: Page) -> str:

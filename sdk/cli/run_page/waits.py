@@ -5,7 +5,7 @@ import shlex
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.calls_pb2 import QueueSummary
-from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_SCHEDULED, TASK_TIMEOUT
+from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_SCHEDULED, TASK_SUCCESS, TASK_TIMEOUT
 from konik.api.pb.limits_pb2 import LimitKeyDetails
 from konik.api.pb.node_run_pb2 import WaitForThreadsRun
 from konik.api.pb.permits_pb2 import Permit
@@ -31,6 +31,8 @@ def explanation(step: Step, run: WfRun) -> list[str]:
     if step.permit is not None:
         running = _task(step, step.task, run) if step.task is not None and step.permit.block else []
         return running + _permit(step, step.permit) + _limit(step, run, is_expected=False)
+    if step.task is not None and step.task.status == TASK_SUCCESS and run.computation:
+        return [f"{step.label} has finished, and the code after it is computing."]
     if step.task is not None:
         return _task(step, step.task, run) + _limit(step, run, is_expected=False)
     match kind_of(node_run):

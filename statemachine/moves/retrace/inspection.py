@@ -90,8 +90,10 @@ class _Inspection(Pass):
                 value = reader.show(thread.number, name) if passes.has_fuel(reader) else None
                 if is_masked:
                     value = MASK if value is None else readable_parts.shown(value, readable)
+                elif value is None and reader.is_bound(thread.number, name):
+                    value = VariableValue(omitted_bytes=0)
                 size = 0 if value is None else value.ByteSize()
-                found[name] = value if size <= bytes_left else None, is_masked
+                found[name] = value if size <= bytes_left else VariableValue(omitted_bytes=size), is_masked
                 bytes_left -= size if size <= bytes_left else 0
         return found
 

@@ -91,7 +91,7 @@ def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = No
         _add_uncounted_attempt(task)
         task.attempt.delay_ms = delay_ms
         start_backoff(task, delay_ms)
-    elif status in RETRIED and _may_retry(task):
+    elif status in RETRIED and may_retry(task):
         _schedule_retry(task)
     else:
         _count(task, of_task_run, task.task_run.scheduled_at)
@@ -109,7 +109,7 @@ def end_postponed(task: Task) -> None:
     end(task, task.attempt.postponed_end.status, task.context.now_ms)
 
 
-def _may_retry(task: Task) -> bool:
+def may_retry(task: Task) -> bool:
     if not task.has_retry_left:
         return False
     return not retry_policy.excludes(task.task_run, task.attempt.error, retry_policy.class_names(task))

@@ -10,7 +10,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.kernel import requests
+from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.steps import task
@@ -51,8 +51,8 @@ def _match(
 ) -> bool:
     """Compares the step that the code has reached with the record. Returns False if it has skipped that step."""
     node = tracer.node(cursor)
-    # The step failed in its arguments and never started, so it can be abandoned without a finding.
-    if may_cut and record.failure is not None and not _arguments_worked(record):
+    # The step has failed in its arguments or its condition and had no effect, so it can be abandoned without a finding.
+    if may_cut and record.failure is not None and (not _arguments_worked(record) or _is_endless_condition(record)):
         cursor.cut.position = cursor.cut.through = record.position
         return True
     if cursor.state == FAILED:
@@ -224,6 +224,12 @@ def _stands_at_error_of_handler(record: PastStep, failure: Failure) -> bool:
         return False
     handler = run.active_thread(thread.failed_handler)
     return handler is not None and history.is_failure_of(handler, failure)
+
+
+def _is_endless_condition(record: PastStep) -> bool:
+    return record.plan.kind == Kind.WAIT_FOR_CONDITION and flow.holds_limit(
+        record.version, record.node_run.failures[-1]
+    )
 
 
 def _arguments_worked(record: PastStep) -> bool:

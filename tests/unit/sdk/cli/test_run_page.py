@@ -183,7 +183,7 @@ def heavy() -> None:
 def test_a_run_out_of_fuel_is_told_what_to_do(flow):
     cluster = Cluster(flow, retries=False)
     advice = sections(page_of(cluster, cluster.start(flow)))[-1]
-    for remedy in "search a set instead of a list", "`join` instead of `+=`", "instead of `create_task`":
+    for remedy in "search a set instead of a list", "instead of `create_task`":
         assert (remedy in " ".join(advice)) == (flow is heavy)
 
 

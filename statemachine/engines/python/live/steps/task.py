@@ -133,8 +133,7 @@ def task_of(at: At) -> Task:
 
 def _proceed(at: At) -> bool:
     task = at.work = task_of(at)
-    if task.task_run.status == TASK_SUCCESS:
-        _note_doubt(at, task)
+    if task.task_run.status == TASK_SUCCESS and _has_usable_result(at, task):
         return True
     if task.task_run.status in OPEN or task.task_run.cancelled:
         return False
@@ -145,20 +144,18 @@ def _proceed(at: At) -> bool:
     raise NodeFailed(_failure(at, task))
 
 
-def _note_doubt(at: At, task: Task) -> None:
-    """Raises NodeFailed if the code is about to read a lost result. The call can then be repeated like a failed one."""
+def _has_usable_result(at: At, task: Task) -> bool:
+    """Fails a successful call if the code is about to read its lost result. A rescue can then repeat it."""
     if not task.attempt.error.is_result_lost:
         if revisions.may_get_new_members(at.run.context, task.task_def, task.task_run.task_def_revision):
             at.node_run.task.doubt = TaskNodeRun.NEW_MEMBERS
-    elif at.run.plan.programs.output_type(at.thread.thread_spec_name, at.plan.name) == UNKNOWN:
+        return True
+    if at.run.plan.programs.output_type(at.thread.thread_spec_name, at.plan.name) == UNKNOWN:
         at.node_run.task.doubt = TaskNodeRun.LOST
-    else:
-        task.set_status(TASK_OUTPUT_SERDE_ERROR)
-        task.save()
-        failure = failures.lost_result(task.task_def, task.attempt.error.message)
-        if task.task_run.masked:
-            failures.mask(at.run.context.txn, failure)
-        raise NodeFailed(failure)
+        return True
+    task.set_status(TASK_OUTPUT_SERDE_ERROR)
+    task.save()
+    return False
 
 
 def _failure(at: At, task: Task) -> Failure:
@@ -166,6 +163,11 @@ def _failure(at: At, task: Task) -> Failure:
     if status == TASK_TIMEOUT:
         return failures.task_timeout(task.task_def, is_lost=task.attempt.is_lost)
     raised, error = task.attempt.exception, task.attempt.error
+    if error.is_result_lost and plan.outlasts_lost_results:
+        failure = failures.lost_result(task.task_def, error.message)
+        if task.task_run.masked:
+            failures.mask(at.run.context.txn, failure)
+        return failure
     if error.is_too_large and failures.holds_at_limits(plan):
         return failures.limit_exceeded(f"task {task.task_def}: {error.message}", _NAMES.get(status, "TASK_FAILURE"))
     reported = raised if status == TASK_EXCEPTION else error

@@ -277,7 +277,7 @@ def is_true_or_watch(at: At, test: VariableAssignment) -> bool:
     with evaluator(at.run, at.thread.number) as programs:
         read = programs.host.read = {}
         if programs.meter.left > FUEL_MAX:  # A condition cannot be sliced.
-            programs.meter.refill(FUEL_MAX)
+            programs.meter.refill(FUEL_MAX, "the condition of wait_until")
         if condition(test, Scope(at.run, at.thread)):
             if version.ENDED_WATCHES.is_active(at.run.context.txn):
                 wakeups.unwatch(at.run, at.thread.number)
