@@ -104,6 +104,7 @@ def test_a_source_is_read_when_python_reads_it(body):
         ("for x in takewhile(bool, xs):\n    echo('')", r"Wrap it in list\(\)"),
         ("for x in batched(map(str, xs), 2):\n    echo('')", r"Wrap it in list\(\)"),
         ("return list(starmap(max, [xs]))", "Write a comprehension"),
+        ("return chain(xs, xs)", "cannot send an iterator"),
         ("return next(cycle(xs))", "with a counter"),
     ],
 )

@@ -255,6 +255,9 @@ def _is_counter(code: walker.Code, values: Values) -> bool:
     return any(isinstance(each, tree.BuiltInCall) and each.name == "collections.Counter" for each in origins)
 
 
+_ITERATORS = frozenset({"map", "filter", "zip", "enumerate", "reversed", "iter"})
+
+
 def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterator[str]:
     """Finds the classes, iterators and views among the expressions, also inside their displays."""
     seen = set[tuple[int, str]]()
@@ -262,7 +265,7 @@ def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterat
         match code:
             case tree.Display() | tree.DictDisplay() | tree.Pair():
                 pending += walker.children(code)
-            case tree.BuiltInCall("map" | "filter" | "zip" | "enumerate" | "reversed" | "iter" | "itertools.repeat"):
+            case tree.BuiltInCall(name) if name in _ITERATORS or name.startswith("itertools."):
                 yield f"a run cannot {action} an iterator. Write list(…) around it"
             case tree.MethodCall(_, "keys" | "values" | "items") if action == "send":
                 if class_of(values.type_of(code.receiver)) is dict:
