@@ -23,7 +23,7 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WorkflowRetentionPolicy
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.checks import masks, redundant_validations, sent_values, unsupported_operations
+from konik.sdk.compiler.checks import masks, module_changes, redundant_validations, sent_values, unsupported_operations
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
 from konik.sdk.compiler.codegen import unread_values
@@ -165,6 +165,8 @@ def compile_source(
     omissions = Omissions() if omissions is None else omissions
     to = _translate(name, source, deadline, omissions, debug_logs)
     inputs = to.inputs
+    module_changes.refuse(to)
+    unread_values.remove(to)  # Before any digest is computed.
     add_guards(to)
     errors = [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)]
     masked_errors = list(filter(holds_mask, errors))
@@ -182,6 +184,7 @@ def compile_source(
     masks.check((value for each in (source, *to.definitions.sources) for _, value in constants_read(each)), to)
     unsupported_operations.check(to)
     sent_values.check(to)
+    _keep_module_objects(to)
     assembler = Assembler(to)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
@@ -240,39 +243,31 @@ def _translate(
 ) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
-    The assumptions are that branches share no objects, that no global object changes, that each exception class has a
-    name of its own, and that none of `ADDED_SUBCLASSES` is used.
+    The assumptions are that branches share no objects, that each exception class has a name of its own, and that
+    none of `ADDED_SUBCLASSES` is used.
     """
 
-    def translate(qualified: Container[str] = (), changing: Container[int] = ()) -> Translator:
-        def attempt(is_shared: bool = False, added: Set[type] = frozenset()) -> Translator:
-            to = _translate_once(
-                name, source, deadline, omissions, Module(qualified, changing, added), is_shared, debug_logs
-            )
-            used = ADDED_SUBCLASSES & to.module.class_ids.keys()
-            must_share = to.assumes_no_sharing and to.has_shared_objects
-            return attempt(is_shared or must_share, added | used) if must_share or used - added else to
+    def translate(
+        qualified: Container[str] = (), is_shared: bool = False, added: Set[type] = frozenset()
+    ) -> Translator:
+        to = _translate_once(name, source, deadline, omissions, Module(qualified, added), is_shared, debug_logs)
+        used = ADDED_SUBCLASSES & to.module.class_ids.keys()
+        must_share = to.assumes_no_sharing and to.has_shared_objects
+        return translate(qualified, is_shared or must_share, added | used) if must_share or used - added else to
 
-        return attempt()
-
-    to = _with_identities(source, translate)
+    to = translate()
     ambiguous = to.module.ambiguous_exceptions()
-    return _with_identities(source, partial(translate, ambiguous)) if ambiguous else to
+    return translate(ambiguous) if ambiguous else to
 
 
-def _with_identities(source: Source, translate: Callable[..., Translator]) -> Translator:
-    identities = Identities(to := translate())
-    if changed := identities.changed():
-        # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
-        # compile time, and no name leads a change to it.
-        with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
-            identities = Identities(to := translate(changing=changed))
-        identities.warn_of_changes(source)
+def _keep_module_objects(to: Translator) -> None:
+    """Guards the objects of the module against changes, and gives them an identity if the workflow can notice that."""
+    identities = Identities(to)
     is_noticed = identities.is_noticed()
-    unread_values.remove(to)
-    if is_noticed or changed:
-        Identities(to).share()  # Its keys are digests, which must not cover a removed value.
-    return to
+    if module_changes.add_guards(identities, to):
+        Identities(to).share()
+    elif is_noticed:
+        identities.share()
 
 
 def _translate_once(

@@ -115,7 +115,6 @@ class Constant(Wrapper):
     """An expression that gives a collection or record of the user's module. `identity.py` decides if as a copy."""
 
     value: object = field(compare=False)
-    may_change: bool = field(compare=False)
 
 
 class Output(tree.StepOutput):

@@ -119,22 +119,56 @@ NOTICED = [
     "carrier = COURIER if is_loyal() else POST\nreturn [RATES[carrier], [POST, COURIER].index(carrier)]",
     "seen = {POST, NORTH}\nis_loyal()\nseen.add(POST)\nreturn [len(seen), NORTH in seen, Carrier('post') in seen]",
     "return [Account(POST) == Account(POST), (NORTH,) == (NORTH,)]",
-    # A change through another name
+]
+
+REFUSED_CHANGES = [
     "mine = NAMES if is_loyal() else []\nmine.append(name)\nreturn [NAMES, NAMES[-1], TWICE]",
     "GROUPS.get('us').append(name)\nis_loyal()\nreturn 'some' if GROUPS['us'] else 'none'",
-    "names().clear()\nif NAMES:\n  return 'some'\nreturn 'none'",
     "account = None or ACCOUNT\naccount.limit += 1\nreturn ACCOUNT.limit",
+    "group = GROUPS.get(name) or []\ngroup.append(name)",
+]
+
+CHECKED_CHANGES = [
+    "names().clear()\nif NAMES:\n  return 'some'\nreturn 'none'",
     "for each in GROUPS.values():\n  each += [name]\nreturn GROUPS",
     "mine = names()\nmine[0], given[0] = 'b', 'c'\nreturn NAMES[0]",
+    "for account in [Account(), ACCOUNT]:\n  account.limit += 1",
+    "mine = {'groups': GROUPS}\nif mine['groups'].setdefault(name, []):\n  pass",
+    "mine = {'a': NAMES}\nmine.setdefault('a', []).append(name)",
     "lists = [[], NAMES]\nlists[1].append(name)\nreturn NAMES",
 ]
 
 
 @pytest.mark.parametrize("body", sample(NOTICED, every=3))
-@pytest.mark.filterwarnings("ignore:.*may change a global object")
 def test_each_mention_gives_the_same_object(body):
     found, expected = both_outcomes(source_of(body), "'gold', ['a']")
     assert found == expected and isinstance(expected[0], list | dict | int | str) and "Error" not in str(expected[0])
+
+
+@pytest.mark.parametrize("body", REFUSED_CHANGES)
+def test_a_change_through_an_alias_is_refused(body):
+    with pytest.raises(WorkflowSyntaxError, match="this changes a global object"):
+        module_of(source_of(body)).flow.compile()
+
+
+@pytest.mark.parametrize("body", sample(CHECKED_CHANGES, every=2))
+def test_a_change_raises_if_the_run_finds_an_object_of_the_module(body):
+    (found, _), _ = both_outcomes(source_of(body), "'gold', ['a']")
+    assert found == "Unsupported"
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "mine = NAMES\nmine = list(mine)\nmine.append(name)\nreturn mine",
+        "lists = [given, NAMES]\nlists[0].append(name)\nreturn lists",
+        "for each in [given, NAMES][:1]:\n  each += [name]\nreturn given",
+        "mine = copy.deepcopy(GROUPS)\nmine['us'].append(name)\nreturn [mine, GROUPS]",
+    ],
+)
+def test_a_change_of_an_equal_object_of_the_run_is_made(body):
+    found, expected = both_outcomes(source_of(body), "'gold', ['a']")
+    assert found == expected and isinstance(found[0], list)
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """Makes each object of the user's module one object in a run, if the workflow can tell that from copies.
 
 An `ir.Constant` builds a copy wherever the object is named. That is cheaper, because nothing is stored, and only `is`,
-a class that compares by identity, or a change through another name can notice it. This pass looks for those, and then
+a class that compares by identity, or the check before a change can notice it. This pass looks for those, and then
 lets the run keep one object for all mentions.
 
 The analysis ignores the order of statements. If it errs, a run stores objects that it could have built again.
@@ -15,7 +15,6 @@ from typing import Any
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Constant, Variable
-from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translation.module import digested_json
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import COMPARISON, Operation, Reach, Use, classes_in
@@ -28,6 +27,9 @@ Objects = set[int | str]
 _MADE = "an object that the run has made"
 _ARRIVED = "an input, or the output of a step"
 _CONTAINED = "anything that a collection, a record or an argument holds"
+
+GUARD = "%unchanged"
+"""Starts the id of each function of `module_changes.py`. It returns its argument."""
 
 _PICKING_FUNCTIONS = frozenset({"min", "max", "next", "sum", "random.choice", "copy.copy", "dict.fromkeys"})
 _PICKING_METHODS = frozenset({"get", "pop", "popleft", "setdefault"})
@@ -44,7 +46,7 @@ class Identities:
         self._nodes.update({id: list(walker.walk(each)) for id, each in functions.items()})
         # The stored keys of equal objects are numbered in this order.
         self._constants = walker.find([*reversed(functions.values()), *reversed(bodies)], Constant)
-        self._constant_codes = {id(each.code) for each in self._constants}
+        self._first = {id(each.value): each for each in self._constants}
         self._values = {id(each.value): each.value for each in self._constants}
         self._inside = {id(each.value): self._mentioned(each.code) for each in self._constants}
         kinds = set(map(type, self._values.values()))
@@ -59,8 +61,6 @@ class Identities:
             self._held.update({("parameter", name): {_CONTAINED} for name in functions[method].parameters})
         self._inserted: Objects = set()
         """What a mutation can have put into an existing object."""
-        self._placed: Objects = set()
-        """What the run itself has put into a new collection or record."""
         size = -1
         while self._constants and size != (size := self._size()):
             for function, nodes in self._nodes.items():
@@ -108,9 +108,7 @@ class Identities:
             case _:
                 pass
         for each in kept:
-            self._contained |= (objects := self._objects(each))
-            if id(node) not in self._constant_codes and not isinstance(node, tree.BuiltInCall | tree.MethodCall):
-                self._placed |= objects
+            self._contained |= self._objects(each)
 
     def _store(self, target: tree.Assignable, objects: Objects) -> None:
         match target:
@@ -157,6 +155,8 @@ class Identities:
                 return {_CONTAINED}
             case tree.BuiltInCall(name) if name in _PICKING_FUNCTIONS:
                 return {_CONTAINED}
+            case tree.FunctionCall(function, [inner]) if function.startswith(GUARD):
+                return self._objects(inner)
             case tree.FunctionCall(function):
                 return set(self._held["result", function])
             case _:
@@ -175,35 +175,20 @@ class Identities:
 
     # What the workflow can notice
 
-    def changed(self, by_name: bool = False) -> dict[int, object]:
-        """The objects of the module that the workflow may change, by their `id`.
+    @property
+    def has_constants(self) -> bool:
+        return bool(self._constants)
 
-        `by_name` leaves out those that it could reach only through a collection of the run.
-        """
-        found: dict[int, object] = {}
-        nodes = (node for nodes in self._nodes.values() for node in nodes) if self._constants else ()
-        for receiver, member in (mutation for node in nodes for mutation in _mutations_of(node)):
-            objects = self._objects(receiver) - ({_CONTAINED} if by_name else set())
-            reached = (self._values[each] for each in self._of_module(objects))
-            found |= {id(each): each for each in reached if _can_change(each, member)}
+    def changed_by(self, node: tree.Node) -> list[tuple[tree.Expression, list[Constant]]]:
+        """Each receiver of the node's changes that may be an object of the module, with those objects."""
+        found: list[tuple[tree.Expression, list[Constant]]] = []
+        for receiver, member in _mutations_of(node):
+            # A change makes its object count as read whole, so one that is read in part has none.
+            reached = self._of_module(self._objects(receiver)) - self._to.module.read_parts.keys()
+            first = (each for key, each in self._first.items() if key in reached) if reached else ()
+            if constants := [each for each in first if can_change(each.value, member)]:
+                found.append((receiver, constants))
         return found
-
-    def warn_of_changes(self, source: Source) -> None:
-        """In Python, later calls would see such a change. A refusal would also hit runs that never make it."""
-        for nodes in self._nodes.values():
-            file, line = source.file, source.tree.lineno
-            for node in nodes:
-                if isinstance(node, ir.Place):
-                    file, line = node.file, node.line
-                for receiver, member in _mutations_of(node):
-                    objects = self._objects(receiver)
-                    reached = objects | self._placed if _CONTAINED in objects else objects
-                    if any(_can_change(self._values[each], member) for each in reached if isinstance(each, int)):
-                        message = (
-                            "this may change a global object. The change stays in this run, and other runs will not "
-                            "see it. Copy the object first"
-                        )
-                        self._to.warnings.add((file, line, message))
 
     def is_noticed(self) -> bool:
         """Whether a comparison can tell an object of the module from a copy. Refuses one that no run can decide."""
@@ -239,12 +224,11 @@ class Identities:
 
     def share(self) -> None:
         """Rewrites the constants. An object that only one other holds, once, needs no name of its own."""
-        first = {id(each.value): each for each in self._constants}
         nested = {id(part) for each in self._constants for part in _held_by(each)}
-        counts = Counter(id(part.value) for each in first.values() for part in _held_by(each))
+        counts = Counter(id(part.value) for each in self._first.values() for part in _held_by(each))
         named = {id(each.value) for each in self._constants if id(each) not in nested}
         keys, equals = dict[int, str](), Counter[str]()
-        for value, constant in first.items():
+        for value, constant in self._first.items():
             if value in named or counts[value] > 1:
                 # A run that migrates keeps the object for as long as the module has an equal one.
                 digest = hashlib.blake2b(digested_json(constant, ir.as_json), digest_size=8).hexdigest()
@@ -280,7 +264,7 @@ def _mutations_of(node: tree.Node) -> Iterator[effects.Mutation]:
             yield each
 
 
-def _can_change(value: object, member: str) -> bool:
+def can_change(value: object, member: str) -> bool:
     if is_record(kind := type(value)):
         return member in record_of(kind).fields and not record_of(kind).is_frozen
     return issubclass(kind, list | dict | set) and hasattr(value, member)

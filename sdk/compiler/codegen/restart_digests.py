@@ -225,7 +225,7 @@ class _Slicer:
     def _reads(self, code: walker.Code) -> set[object]:
         found = set[object]()
         for node in walker.walk([code, self._definitions(code)]):
-            if isinstance(node, Variable) or (isinstance(node, ir.Constant) and node.may_change):
+            if isinstance(node, Variable):
                 found.add(ir.root_of(node))
             elif isinstance(node, tree.BuiltInCall) and node.name in ("datetime.datetime.now", "time.time"):
                 found.add(_CLOCK)
@@ -238,7 +238,7 @@ class _Slicer:
             elif isinstance(node, tree.Computation) and effects.may_mutate(
                 self._called(node), self._to.module.functions
             ):
-                yield from (ir.MODULE, *self._to.masking.changed_by(node))
+                yield from self._to.masking.changed_by(node)
             for mutation in effects.mutations_of(node):
                 yield from self._to.masking.changed_by(mutation.receiver)
 

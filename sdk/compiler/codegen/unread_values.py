@@ -85,12 +85,8 @@ def _remove_defaults(to: Translator) -> None:
         return [call.function_id for call in walker.find(code, tree.FunctionCall) if call.function_id in functions]
 
     candidates = set(walker.closure(factories, lambda id: called_by(functions[id])))
-    others = [
-        *(thread.body for thread in to.threads),
-        *(each for id, each in functions.items() if id not in candidates),
-    ]
-    members = [name for name in walker.scalars_in(to.module.classes) if name in candidates]
-    for id in candidates.difference(
-        walker.closure([*called_by(others), *members], lambda id: called_by(functions[id]))
-    ):
+    others = [function for id, function in functions.items() if id not in candidates]
+    used = called_by([others, [thread.body for thread in to.threads]])
+    used += [id for id in walker.scalars_in(to.module.classes) if isinstance(id, str) and id in candidates]
+    for id in candidates.difference(walker.closure(used, lambda id: called_by(functions[id]))):
         functions[id] = tree.FunctionDefinition(functions[id].parameters, [])

@@ -158,15 +158,13 @@ class Masking:
         match node:
             case Variable():
                 return node in self.declared or node in self._derived
-            case ir.Constant():
-                return node.may_change and ir.MODULE in self._derived
-            case ir.Revealed():
+            case ir.Constant() | ir.Revealed():
                 return False
             case Sensitivity(is_masked=True):
                 return True
             case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
                 if isinstance(owner := ir.owner_of(node), ir.Constant):
-                    return ir.MODULE in self._derived and self.is_masked(owner)
+                    return False
                 return owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner)
             case tree.New(id) | tree.NewModel(id) | tree.Restore(id) | tree.Validate(id) | tree.NewException(id):
                 return id in self.classes
@@ -369,6 +367,4 @@ def _named(names: Iterable[str], code: walker.Code) -> set[Variable]:
 
 
 def _mutable_in(code: walker.Code) -> list[Variable]:
-    """`ir.MODULE` stands for all objects of the module that the run may change."""
-    is_shared = any(each.may_change for each in walker.find(code, ir.Constant))
-    return [each for each in _variables_in(code) if not is_immutable(each.type)] + [ir.MODULE] * is_shared
+    return [each for each in _variables_in(code) if not is_immutable(each.type)]

@@ -54,13 +54,9 @@ def has_private_class(value: object) -> bool:
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(
-        self, qualified: Container[str] = (), changing: Container[int] = (), added: Iterable[type] = ()
-    ) -> None:
+    def __init__(self, qualified: Container[str] = (), added: Iterable[type] = ()) -> None:
         self.added = added
         """Those of `ADDED_SUBCLASSES` that the workflow uses."""
-        self.changing = changing
-        """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
         self.qualified = qualified
         """The paths of the exception classes that cannot have their plain names."""
         self.exception_names: dict[str, str] = {}
@@ -141,7 +137,7 @@ class Module:
     def constant(self, value: Any) -> tree.Expression:
         """An expression that gives an equal value. Raises NotData."""
         code = self._built(value)
-        return code if isinstance(value, IMMUTABLE) else Constant(code, value, id(value) in self.changing)
+        return code if isinstance(value, IMMUTABLE) else Constant(code, value)
 
     def _built(self, value: Any) -> tree.Expression:
         kind = type(cast(object, value))

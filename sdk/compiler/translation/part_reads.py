@@ -23,6 +23,7 @@ from konik.sdk.values.records import library_of
 _UNKNOWN: Final = object()
 """As a value, one that is not followed. As the key of a part, a key that only a run knows."""
 
+_COLLECTIONS: Final[dict[type, type]] = {tree.DictDisplay: dict, tree.ListDisplay: list, tree.TupleDisplay: list}
 _READS_NO_PART: Final = frozenset({"bool", "len", "type", "konik.has_own"})
 _KEEPS_ITEMS: Final = frozenset({"iter", "list", "reversed", "tuple"})
 
@@ -139,8 +140,8 @@ class PartReads:
         if id(constant.value) not in self.constants:
             if not (parts := constant_parts(constant)):
                 self._consume(constant.code)
-            kind = {tree.DictDisplay: dict, tree.ListDisplay: list, tree.TupleDisplay: list}.get(type(constant.code))
-            container = self.constants[id(constant.value)] = Container(kind or type(constant.value), len(parts))
+            kind = _COLLECTIONS.get(type(constant.code), type(constant.value))
+            container = self.constants[id(constant.value)] = Container(kind, len(parts))
             container.parts.update((key, self._values(code)) for key, code in parts.items())
             if isinstance(constant.code, tree.DictDisplay):
                 self._consume([pair.key for pair in constant.code.pairs])

@@ -221,6 +221,8 @@ class Translator:
     interrupts: list[InterruptDef] = field(default_factory=list)
     restarts: list[Restart] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
+    changes: list[tuple[Expression, str, Refuse]] = field(default_factory=list)
+    """The object of each change in place, the field that it assigns, if any, and its line."""
     members: list[MemberUse] = field(default_factory=list)
     uses: list[Use] = field(default_factory=list)
     own_uses: int = 0
@@ -399,11 +401,6 @@ class Translator:
     def is_static(self, operand: Operand) -> TypeGuard[Known]:
         """Whether it is an object that exists only at compile time, such as a task or a class."""
         return isinstance(operand, Known) and not self.module.is_data(operand.value)
-
-    def known(self, value: object) -> Operand:
-        """The operand for an object that the compiler has read from the module."""
-        may_change = id(value) in self.module.changing
-        return Computed(self.module.constant(value), type(value)) if may_change else Known(value)
 
     def use(
         self,
@@ -590,6 +587,7 @@ class Translator:
 
     def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST, field: str = "") -> None:
         """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
+        self.changes.append((receiver, field, self.refusal_at(node)))
         self.masking.on_mutation(receiver, given, field)
         self._store_masked(ir.root_of(receiver), given)
         self.call_flows.on_mutation(receiver, given, self.context.regions)

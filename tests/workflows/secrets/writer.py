@@ -54,8 +54,6 @@ LINKS = {
     "closure": "a_N = []\ndef f_N(x):\n    pause()\n    a_N.append(x)\nf_N(IN)\nOUT = a_N[0]",
     "missing key": "a_N = defaultdict(int)\na_N[IN]\nOUT = list(a_N)[0]",
     "key": "a_N = {}\na_N.setdefault(IN, []).append(1)\nOUT = list(a_N)[0]",
-    "object of the module": "(KEPT if public else []).append(IN)\nOUT = KEPT[-1]",
-    "field of an object of the module": "a_N = BOX if public else Box()\na_N.text = IN\nOUT = BOX.text",
     "unpacking around a step": "a_N = {}\na_N[echo('k')], b_N = IN, 1\nOUT = a_N['k']",
     "generator with a step": "a_N = []\ntry: a_N.extend(x + echo('') for x in [IN])\nfinally: OUT = a_N[0]",
     "late pattern": "OUT = ''\nmatch [IN, 1]:\n    case [OUT, 1]: pass",
@@ -168,7 +166,6 @@ from zoneinfo import ZoneInfo
 from konik.sdk import Limit, ask, first, interrupt, parallel, reveal, spawn, stage, undo, wait_until
 from tests.workflows.secrets.library import *
 
-KEPT, BOX = [], Box()
 lock = Limit("lock", concurrent=1)
 
 @task

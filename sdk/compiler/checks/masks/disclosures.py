@@ -336,8 +336,6 @@ class _Levels:
                 return Level.PLAIN
             case ir.Variable():
                 return max(self._declared(code), self._variables.get(code, Level.PLAIN))
-            case ir.Constant(may_change=True) if not self._masking.is_only_declared(ir.MODULE):
-                return Level.SECRET
             case ir.Wrapper(inner):
                 return Level.SECRET if code is SECRET else self.of(inner)
             case ir.Output():

@@ -54,7 +54,7 @@ def _(node: ast.Name, to: Translator) -> Operand:
         with to.inspecting(node, "Install the module, or use it in a @task"):
             value = imported(outside[node.id])
         secret_constants.check_name(node.id, value, node, to)
-        return to.known(value)
+        return Known(value)
     if node.id in scope.expired:
         raise to.refuse(node, scope.expired[node.id])
     found = scope.names.get(node.id)
@@ -80,7 +80,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     if isinstance(owner, Known):
         secret_constants.check_attribute(owner.value, name, node, to)
         with to.inspecting(node):
-            return to.known(getattr(owner.value, name))
+            return Known(getattr(owner.value, name))
     tables.refuse_member(owner, name, node, to)
     if name == "answers" and to.definitions.votes and class_of(owner.type) in NotInTime.__mro__:
         return Computed(tree.Attribute(to.code(owner, node), name), common(to.definitions.votes))
@@ -170,7 +170,7 @@ def _(node: ast.Subscript, to: Translator) -> Operand:
         raise to.refuse(node, f"{ast.unparse(node)} {READS_ENVIRONMENT}")
     if isinstance(owner, Known) and isinstance(index, Known):
         with to.inspecting(node), suppress(LookupError, TypeError):  # The run raises these, if it gets here.
-            return to.known(owner.value[index.value])  # type: ignore[index]
+            return Known(owner.value[index.value])  # type: ignore[index]
     if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
         refuse_metaclass(owner.value, "__getitem__", node, to)
         return Computed(tree.Item(tree.ClassObject(to.class_id(owner.value, node)), to.code(index, node)), owner.value)

@@ -60,7 +60,7 @@ def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
             f"a dict or list of functions can have {_FUNCTIONS_MAX} of them at most. Choose between more in a @task",
         )
     code, annotation = _built(table, _type_for(named, to), node, to)
-    return Computed(ir.Constant(code, table, False), annotation)
+    return Computed(ir.Constant(code, table), annotation)
 
 
 def _type_for(functions: dict[str, object], to: Translator) -> type:
@@ -128,7 +128,7 @@ def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator
     pair = ir.built(both.code)
     assert isinstance(pair, tree.TupleDisplay)
     (first, second), types = pair.items, both.type.__args__
-    return Computed(ir.Constant(ir.built(first), table.value, False), types[0]), Computed(second, types[1])
+    return Computed(ir.Constant(ir.built(first), table.value), types[0]), Computed(second, types[1])
 
 
 def functions_of(annotation: Annotation) -> dict[str, object]:

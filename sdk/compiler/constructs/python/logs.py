@@ -224,7 +224,7 @@ def _entries(keywords: Keywords, node: ast.AST, to: Translator) -> list[tree.Pai
             entries.append(tree.Pair(name, _field(operand, node, to)))
         elif isinstance(operand, Known) and isinstance(operand.value, Mapping):
             items = cast("Mapping[object, object]", operand.value).items()
-            entries += (tree.Pair(str(key), _field(to.known(value), node, to)) for key, value in items)
+            entries += (tree.Pair(str(key), _field(Known(value), node, to)) for key, value in items)
         else:
             entries.append(_unpacked(_field(operand, node, to)))
     return entries
