@@ -5,14 +5,15 @@ analysis of the same flows tells a record with masked fields from a secret, and 
 """
 
 import enum
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import Final, TypeGuard, TypeVar, get_args, get_origin, is_typeddict
+from typing import Final, NamedTuple, TypeGuard, TypeVar, get_args, get_origin, is_typeddict
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.sent_values import fields_set_by
-from konik.sdk.compiler.translation.masking import EACH, SECRET, Flow, Path, Shown, is_masked_whole
+from konik.sdk.compiler.translation.masking import EACH, SECRET, Flow, Masking, Path, Shown, is_masked_whole
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, hints_of, is_immutable, item_of
 from konik.sdk.errors import WorkflowSyntaxError
@@ -105,17 +106,48 @@ def _level_of_field(annotation: Annotation) -> Level:
     return max(level_of_type(annotation), Level.FIELDS if is_generic else Level.PLAIN)
 
 
+class _Addition(NamedTuple):
+    """The mutation `rows.append(value)`, or with a key `row["key"] = value`."""
+
+    key: str | None
+    value: tree.Expression
+
+
+def _additions_in(code: walker.Code, masking: Masking) -> Iterator[tuple[object, _Addition]]:
+    """A flow does not name its operation, so each addition comes with the key by which `addition_of` finds it."""
+    for node in walker.walk(code):
+        match node:
+            case tree.MethodCall(ir.Variable() as variable, "append", [value]) if not masking.called(node):
+                yield (variable, None, id(node.arguments)), _Addition(None, value)
+            case tree.Assign(tree.Item(ir.Variable() as variable, str(key)), value):
+                yield (variable, key, id(value)), _Addition(key, value)
+            case _:
+                pass
+
+
 class _Workflow:
     """What the analyses of the workflow and of its functions share."""
 
     def __init__(self, to: Translator) -> None:
         self.to = to
         self.classes = {id: kind for kind, id in to.module.class_ids.items()}
+        self._additions = dict(_additions_in(to.bodies(), to.masking))
         self.changed_by = cache(self._changed_by)
         self._functions: dict[tuple[str, frozenset[str]], _Levels] = {}
 
     def _changed_by(self, variable: ir.Variable, is_deep: bool) -> dict[ir.Variable, bool]:
         return self.to.masking.changed([Flow(variable, None, is_deep)])
+
+    def addition_of(self, mutation: Flow) -> _Addition | None:
+        if mutation.receiver is not mutation.variable:
+            return None
+        match mutation.value:
+            case [str(key), value]:
+                return self._additions.get((mutation.variable, key, id(value)))
+            case [arguments, {}]:
+                return self._additions.get((mutation.variable, None, id(arguments)))
+            case _:
+                return None
 
     def type_of(self, code: walker.Code) -> Annotation:
         declared = code.type if isinstance(code, ir.Variable) else None
@@ -149,19 +181,26 @@ class _Levels:
         self._assignments: Sequence[Flow] = ()
         self._depth = 0
         self._unassigned = dict(variables)
-        """What a variable has got as a parameter or by a mutation."""
+        """What a variable has got as a parameter or by a mutation, except for its `_additions`."""
+        self._additions = defaultdict[ir.Variable, dict[int, _Addition]](dict)
+        """By the id of their flows."""
 
     def solve(self, assignments: Sequence[Flow], mutations: Sequence[Flow], code: walker.Code) -> None:
         calls = [each for each in walker.walk(code) if self._masking.called(each)]
         self._assignments = assignments
         total = -1
-        while total != (total := sum(self._variables.values()) + sum(self._unassigned.values())):
+        while total != (total := self._progress()):
             for flow in assignments:
                 self._raise(flow.variable, self._assigned(flow, ()))
             for flow in mutations:
                 self._mutate(flow)
             for call in calls:
                 self._mutate_arguments(call)
+
+    def _progress(self) -> int:
+        """A number that grows with everything that `solve` learns."""
+        additions = sum(map(len, self._additions.values()))
+        return sum(self._variables.values()) + sum(self._unassigned.values()) + additions
 
     def fits(self, code: walker.Code, annotation: Annotation, *, is_shown_in_part: bool) -> bool:
         """Whether the masks of the type cover all masked data in the value."""
@@ -228,6 +267,10 @@ class _Levels:
     def _of_variable_item(self, variable: ir.Variable, path: Path) -> Level:
         self._depth += 1
         assigned = [self._assigned(flow, path) for flow in self._assignments if flow.variable is variable]
+        for key, value in self._additions[variable].values():
+            assigned.append(
+                self._of_item(value, path[1:]) if key is None else self._of_entry(tree.Pair(key, value), path)
+            )
         self._depth -= 1
         declared = self._declared(variable)
         if declared and _is_collection(variable.type):
@@ -315,8 +358,13 @@ class _Levels:
             origins = [each.value for each in self._masking.assignments if each.variable in changed]
             if any(ir.root_of(each) in changed for each in walker.find([flow.receiver, origins], tree.Attribute)):
                 level = Level.SECRET  # The object may be in a field whose type has no mask, and so passes for plain.
-        for variable in changed:
-            self._change(variable, level)
+        addition = self._workflow.addition_of(flow) if level is self.of(flow.value) else None
+        for variable, is_deep in changed.items():
+            if addition is not None and variable is flow.variable and not is_deep:
+                self._raise(variable, level)
+                self._additions[variable][id(flow)] = addition
+            else:
+                self._change(variable, level)
 
     def _mutate_arguments(self, call: tree.Node) -> None:
         """A function can copy a masked field of its argument into another field."""
