@@ -174,11 +174,12 @@ def _task_at(namespace: _Namespace, name: str, importers: tuple[int, ...] = ()) 
     source = "".join(linecache.getlines(namespace.get("__file__") or ""))
     for module, original in _imports_of(source, namespace.get("__package__")).get(name, ()):
         imported = sys.modules.get(module)
-        if imported is not None and (task := _task_at(vars(imported), original, (*importers, id(namespace)))):
+        task = None if imported is None else _task_at(vars(imported), original, (*importers, id(namespace)))
+        if task is not None:
             return task
-    for task in reversed(defined_tasks()):
-        if task.__name__ == name and (home := _home_of(task)) is not None and home.namespace is namespace:
-            return task
+    for defined in reversed(defined_tasks()):
+        if defined.__name__ == name and (home := _home_of(defined)) is not None and home.namespace is namespace:
+            return defined
     return None
 
 

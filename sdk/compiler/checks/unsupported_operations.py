@@ -187,12 +187,12 @@ def _format_fields(node: tree.Node) -> Iterator[tree.FormatField]:
             numbers = itertools.count()
             arguments = {str(number): value for number, value in enumerate(given)} | dict(named)
             with suppress(ValueError):  # The run raises it, as Python does.
-                for _, name, text, conversion in Formatter().parse(template):
-                    if text and "{" in text:
+                for _, name, spec, conversion in Formatter().parse(template):
+                    if spec and "{" in spec:
                         return
                     key = str(next(numbers)) if name == "" else name
-                    if key in arguments and text and not conversion:
-                        yield tree.FormatField(arguments[key], None, text)
+                    if key in arguments and spec and not conversion:
+                        yield tree.FormatField(arguments[key], None, spec)
         case _:
             pass
 
