@@ -55,7 +55,7 @@ async def start_loops(client: Client) -> None:
     await asyncio.sleep(1)
     await runs[0].pause()
     await runs[0].resume()
-    await runs[1].interrupt(nudged, "now")
+    await client.interrupt(runs[1], nudged, "now")
 
 
 async def seconds_of(client: Client, flow: object, argument: object) -> float:
