@@ -177,7 +177,7 @@ def _task_at(namespace: _Namespace, name: str, importers: tuple[int, ...] = ()) 
         task = None if imported is None else _task_at(vars(imported), original, (*importers, id(namespace)))
         if task is not None:
             return task
-    for defined in reversed(defined_tasks()):
+    for defined in defined_tasks()[::-1]:
         if defined.__name__ == name and (home := _home_of(defined)) is not None and home.namespace is namespace:
             return defined
     return None
