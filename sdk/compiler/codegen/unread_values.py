@@ -8,29 +8,60 @@ have loses its defaults, which may be secrets too, as in `password: str = os.env
 """
 
 from collections.abc import Hashable, Iterator, Set
+from contextlib import suppress
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.translation.module import NotData
 from konik.sdk.compiler.translation.part_reads import PartReads, constant_parts, with_field_classes
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import Operation, classes_in
-from konik.sdk.values.records import is_record, library_of
+from konik.sdk.values.records import is_record, library_of, record_of
 
 
 def remove(to: Translator) -> None:
     """Changes the constants and the class table, and fills `Module.read_parts` and `Module.without_defaults`."""
-    constants = walker.find([[thread.body for thread in to.threads], to.module.functions], ir.Constant)
+    code: walker.Code = [[thread.body for thread in to.threads], to.module.functions]
+    constants: list[ir.Constant] = []
+    encoded: dict[int, tree.Expression] = {}
+    for node in walker.walk(code):  # It continues with the new code of a constant.
+        if isinstance(node, ir.Constant):
+            constants.append(node)
+            if (opened := _opened(node, to)) is not None:
+                encoded[id(node.value)] = node.code
+                node.code = opened
     if not constants:
         return
-    of_constants = with_field_classes((type(each.value) for each in constants), to)
     reads = PartReads(to, _made_by_runs(to))
     for constant in constants:
         container = reads.constants.get(id(constant.value))
         if container is not None and not container.has_escaped:
             to.module.read_parts[id(constant.value)] = container.read
             constant.code = _with_only(container.read, constant)
+        else:
+            constant.code = encoded.get(id(constant.value), constant.code)
+    # The default of a field can be a whole constant.
+    kinds = with_field_classes((type(each.value) for each in constants), to)
+    of_constants = {kind for kind in to.module.class_ids if with_field_classes([kind], to) & kinds}
     to.module.without_defaults = of_constants - reads.exposed
     _remove_defaults(to)
+
+
+def _opened(constant: ir.Constant, to: Translator) -> tree.Restore | None:
+    """The fields of a record that is stored as it travels, such as a model with a URL. None for other constants.
+
+    It leaves out a field that a run cannot hold by itself. Reading that one therefore counts as reading the record.
+    """
+    value, kind = constant.value, type(constant.value)
+    if not isinstance(constant.code, tree.EncodedConstant) or not is_record(kind) or kind not in to.module.class_ids:
+        return None
+    if getattr(value, "model_extra", None):
+        return None
+    fields: dict[str, tree.Expression] = {}
+    for name in record_of(kind).fields:
+        with suppress(NotData):
+            fields[name] = to.module.constant(getattr(value, name))
+    return tree.Restore(to.module.class_ids[kind], fields, False)
 
 
 def _with_only(read: Set[Hashable], constant: ir.Constant) -> tree.Expression:
@@ -41,7 +72,9 @@ def _with_only(read: Set[Hashable], constant: ir.Constant) -> tree.Expression:
         case tree.Display():
             return type(code)(list(parts.values()))
         case tree.New(class_id, fields) | tree.Restore(class_id, fields):
-            kept = {name: parts.get(name, value) for name, value in fields.items()}
+            kept = dict.fromkeys(record_of(type(constant.value)).fields) | {
+                name: parts.get(name, value) for name, value in fields.items()
+            }
             if isinstance(code, tree.New) and library_of(type(constant.value)) != "pydantic":
                 return tree.New(class_id, kept)
             # `New` would validate a model, and refuse None.

@@ -313,6 +313,12 @@ class PartReads:
                 return self._copied_dict(source)
             case tree.BuiltInCall(name, [source], keywords) if name in _KEEPS_ITEMS and not keywords:
                 return self._build(code, list, [(_UNKNOWN, self._elements(self._values(source)))])
+            case tree.BuiltInCall(
+                "sorted" | "min" | "max" as name, [source], {"key": tree.LambdaExpression([parameter], body), **others}
+            ) if "default" not in others:
+                self._assign((self._function, parameter), elements := self._elements(self._values(source)))
+                self._consume([body, others])
+                return self._build(code, list, [(_UNKNOWN, elements)]) if name == "sorted" else elements
             case tree.BuiltInCall("enumerate", [source, *start], keywords):
                 self._consume([start, keywords])
                 return self._pairs(code, self._elements(self._values(source)))

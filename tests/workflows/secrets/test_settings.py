@@ -60,6 +60,21 @@ class Guarded(pydantic.BaseModel):
     def allows(self, count: int) -> bool:
         return count <= self.most
 
+class Service(BaseSettings):
+    url: pydantic.PostgresDsn = f"postgres://app:{{KEY}}@localhost/app"
+    database: Database = Database()
+    retries: int = 3
+
+    def may_retry(self, count: int) -> bool:
+        return count < self.retries
+
+@dataclass
+class Request:
+    euros: int
+    database: Database = Database()
+
+SERVICE = Service()
+
 class Account(NamedTuple):
     key: str
     fee: int
@@ -140,6 +155,9 @@ READ_IN_PART = [
     "job = Job(settings, euros)\necho(1)\nreturn job.settings.needs_approval(job.euros)",
     "chosen = settings if echo(True) else None\nreturn chosen is settings and getattr(chosen, 'approval_from', 0)",
     "return GUARDED.allows(euros)",
+    "service = SERVICE\necho(1)\nreturn [service.may_retry(euros), service.database.fits(1)]",
+    "return Request(euros).database.pool",
+    "return [sorted(ACCOUNTS, key=lambda x: -x.fee)[0].fee, max(ACCOUNTS, key=lambda x: x.fee).fee]",
     "return [get_settings().approval_from, get_settings().needs_approval(euros), is_large(euros, get_settings())]",
     "return [echo(tenant['fee']) for tenant in parallel(list(TENANTS.values()))]",
     "match CONFIG:\n  case {'limit': int(limit)}:\n    return limit",
@@ -174,6 +192,8 @@ def test_no_digest_depends_on_an_unread_value():
         "first, *others = TENANTS.values()\nreturn others[-1]['key']",
         "chosen = settings\nreturn chosen.limit(*['us'])",
         "return current().limit('us')",
+        "return echo(SERVICE.model_copy().database.password)",
+        "return min(ACCOUNTS, key=lambda x: x.fee).key",
         "return Database().password + Database(pool=euros).token + str(settings.database.fits(1))",
     ],
 )
