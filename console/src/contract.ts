@@ -3503,6 +3503,7 @@ export interface TaskNode {
   taskDefRevision?: number;
   permits?: PermitRequest[];
   queue?: VariableAssignment;
+  omitted?: number[];
 }
 
 export interface TaskNodeReference {

@@ -250,7 +250,7 @@ def test_a_job_has_the_set_fields_of_its_default():
     shop = program("return clear()")
     job = Cluster(shop.flow, retries=False).start(shop.clear)
     assert job.result == "[['email']]"
-    assert job.variables["patch"].model_fields_set == {"email"}
+    assert job.variables["patch"] is None  # Only the worker has a computed default.
 
 
 def test_an_answer_can_set_a_field_to_its_default():
