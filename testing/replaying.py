@@ -461,10 +461,10 @@ def _values(scheduled: ScheduledTask) -> list[VariableValue]:
 
 
 def _is_same_call(scheduled: ScheduledTask, task: TaskRun) -> bool:
-    """A masked input matches any value."""
-    pairs = zip(_values(scheduled), task.input_variables, strict=False)
+    """A masked input matches any value, and so does a default that only the worker has."""
+    pairs = zip(scheduled.variables, task.input_variables, strict=False)
     return len(scheduled.variables) == len(task.input_variables) and all(
-        was.masked or now == was.value for now, was in pairs
+        was.masked or now.is_default or now.value == was.value for now, was in pairs
     )
 
 

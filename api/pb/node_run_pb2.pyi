@@ -13,6 +13,15 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class ResultDoubt(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    RESULT_AS_DECLARED: _ClassVar[ResultDoubt]
+    RESULT_LOST: _ClassVar[ResultDoubt]
+    RESULT_OF_LATER_REVISION: _ClassVar[ResultDoubt]
+RESULT_AS_DECLARED: ResultDoubt
+RESULT_LOST: ResultDoubt
+RESULT_OF_LATER_REVISION: ResultDoubt
+
 class NodeRun(_message.Message):
     __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "send_event", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result", "abandoned", "continuation", "changed_variables", "recomputed_from", "hold", "switch", "was_stopped")
     ID_FIELD_NUMBER: _ClassVar[int]
@@ -242,19 +251,11 @@ class LogLine(_message.Message):
 
 class TaskNodeRun(_message.Message):
     __slots__ = ("task_run_id", "doubt")
-    class Doubt(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
-        __slots__ = ()
-        NONE: _ClassVar[TaskNodeRun.Doubt]
-        LOST: _ClassVar[TaskNodeRun.Doubt]
-        NEW_MEMBERS: _ClassVar[TaskNodeRun.Doubt]
-    NONE: TaskNodeRun.Doubt
-    LOST: TaskNodeRun.Doubt
-    NEW_MEMBERS: TaskNodeRun.Doubt
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     DOUBT_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
-    doubt: TaskNodeRun.Doubt
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., doubt: _Optional[_Union[TaskNodeRun.Doubt, str]] = ...) -> None: ...
+    doubt: ResultDoubt
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., doubt: _Optional[_Union[ResultDoubt, str]] = ...) -> None: ...
 
 class ThrowEventNodeRun(_message.Message):
     __slots__ = ("workflow_event_id",)

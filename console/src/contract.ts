@@ -40,6 +40,7 @@ export type RebalanceRequest_Action = "SHOW" | "START" | "STOP" | "SET_REPLICAS"
 export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE" | "ASSIGNMENT" | "REWIND";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
+export type ResultDoubt = "RESULT_AS_DECLARED" | "RESULT_LOST" | "RESULT_OF_LATER_REVISION";
 export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type Roll = "ROLL_UNSPECIFIED" | "ROLL_NEVER" | "ROLL_BEFORE" | "ROLL_AFTER";
@@ -50,7 +51,6 @@ export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FA
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
 export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH" | "LIMIT" | "SEND";
 export type StructDefCompatibilityType = "NO_SCHEMA_UPDATES" | "FULLY_COMPATIBLE_SCHEMA_UPDATES";
-export type TaskNodeRun_Doubt = "NONE" | "LOST" | "NEW_MEMBERS";
 export type TaskStatus = "TASK_SCHEDULED" | "TASK_RUNNING" | "TASK_SUCCESS" | "TASK_FAILED" | "TASK_TIMEOUT" | "TASK_OUTPUT_SERDE_ERROR" | "TASK_INPUT_VAR_SUB_ERROR" | "TASK_EXCEPTION" | "TASK_PENDING";
 export type ThreadType = "ENTRYPOINT" | "CHILD" | "INTERRUPT" | "FAILURE_HANDLER";
 export type UTActionTrigger_UTHook = "ON_ARRIVAL" | "ON_TASK_ASSIGNED";
@@ -3512,7 +3512,7 @@ export interface TaskNodeReference {
 
 export interface TaskNodeRun {
   taskRunId?: TaskRunId;
-  doubt?: TaskNodeRun_Doubt;
+  doubt?: ResultDoubt;
 }
 
 export interface TaskQueue {

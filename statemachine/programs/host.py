@@ -2,7 +2,7 @@
 
 from typing import Protocol
 
-from konik.api.pb.node_run_pb2 import Failure, TaskNodeRun
+from konik.api.pb.node_run_pb2 import Failure, ResultDoubt
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 
@@ -38,7 +38,7 @@ class Host(Storage, Protocol):
     def is_result(self, thread: int) -> bool:
         """Returns whether that output is the result of a task or child workflow, and not a value from a client."""
 
-    def doubt(self, thread: int) -> TaskNodeRun.Doubt:
+    def doubt(self, thread: int) -> ResultDoubt:
         """Returns what the program must expect of that result."""
 
     def task_guid(self, thread: int) -> str:

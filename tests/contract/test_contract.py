@@ -110,7 +110,7 @@ EXTENSION_MESSAGES = {
     "UserTaskEscalationDef",
     "UserTaskEscalation",
 }
-EXTENSION_ENUMS = {"IfExists"}
+EXTENSION_ENUMS = {"ResultDoubt", "IfExists"}
 FIRST_EXTENSION_NUMBER = 1000
 
 

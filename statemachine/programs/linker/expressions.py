@@ -5,7 +5,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from konik.api.pb.node_run_pb2 import TaskNodeRun
+from konik.api.pb.node_run_pb2 import RESULT_LOST, ResultDoubt
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures
@@ -419,9 +419,9 @@ def _output(linking: Linking, described: Node) -> Code:
     return decode
 
 
-def _doubted_result(runtime: Runtime, declared: WireType, output: VariableValue, doubt: TaskNodeRun.Doubt) -> Value:
+def _doubted_result(runtime: Runtime, declared: WireType, output: VariableValue, doubt: ResultDoubt) -> Value:
     """It tolerates no misfit, because a new member must not reach an `except` clause or a later call."""
-    if doubt == TaskNodeRun.LOST:
+    if doubt == RESULT_LOST:
         raise raised("UnreadableResult", "the task's result is lost, because it could not be sent")
     if isinstance(value := attempt(runtime, declared.decode_strictly, output, runtime), Raised):
         reason = to_str(runtime, value.error)

@@ -114,7 +114,7 @@ def test_a_technical_error_has_its_classes_and_a_sealed_text(objects, caplog):
     assert "Unknown: *****" in caplog.text and SECRET not in caplog.text
 
 
-def test_a_result_that_does_not_fit_fails_the_task(objects):
+def test_a_result_that_does_not_fit_holds_its_reader(objects):
     @task
     def number(ssn: Secret) -> Annotated[int, Sealed()]:
         return ssn
@@ -124,18 +124,15 @@ def test_a_result_that_does_not_fit_fails_the_task(objects):
         return "text"
 
     @workflow
-    def flow(ssn: Secret, is_sealed: bool) -> None:
-        if is_sealed:
-            number(ssn)
-        else:
-            scan()
+    def flow(ssn: Secret, is_sealed: bool) -> bool:
+        return (number(ssn) if is_sealed else scan()) is None
 
     cluster = Cluster(flow, retries=False)
 
-    assert [cluster.start(flow, SECRET, each).status for each in (True, False)] == ["ERROR"] * 2
+    assert all(cluster.start(flow, SECRET, each).is_held for each in (True, False))
     stored, sealed = sorted((each.error for each in cluster.incidents()), key=lambda error: "number" in error)
     assert "Stored[bytes]: bytes is expected, not str" in stored
-    assert sealed == "the result of number does not fit its type: Sealed[int]: int is expected, not str"
+    assert sealed.endswith("the result of number does not fit its type: Sealed[int]: int is expected, not str")
     assert b"int is expected" not in state_of(cluster)
     with pytest.raises(ValueConversionError, match="str is expected, not int"):
         cluster.start(flow, 17, True)

@@ -23,9 +23,10 @@ def make(padding: str, count: int, is_checkpoint: bool) -> str:
 
 
 @workflow
-def flow(text: str = "", padding: int = 0, count: int = 0, is_checkpoint: bool = False) -> None:
-    make("é" * padding, count, is_checkpoint)
+def flow(text: str = "", padding: int = 0, count: int = 0, is_checkpoint: bool = False) -> int:
+    made = make("é" * padding, count, is_checkpoint)
     arrived.wait("key")
+    return len(made)
 
 
 @pytest.mark.parametrize(

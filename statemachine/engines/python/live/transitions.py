@@ -4,7 +4,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from konik.api.pb.node_run_pb2 import Continuation, Failure, Switch, TaskNodeRun
+from konik.api.pb.node_run_pb2 import (
+    RESULT_AS_DECLARED,
+    Continuation,
+    Failure,
+    ResultDoubt,
+    Switch,
+)
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.steps.kinds import Kind
@@ -164,7 +170,7 @@ def continue_at(
     caught: Failure | None,
     clause: str | None = None,
     waited_ms: int = 0,
-    doubt: TaskNodeRun.Doubt = TaskNodeRun.NONE,
+    doubt: ResultDoubt = RESULT_AS_DECLARED,
 ) -> bool:
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 

@@ -3,7 +3,12 @@
 from functools import cached_property
 from typing import override
 
-from konik.api.pb.node_run_pb2 import Failure, NodeRun, TaskNodeRun
+from konik.api.pb.node_run_pb2 import (
+    RESULT_AS_DECLARED,
+    Failure,
+    NodeRun,
+    ResultDoubt,
+)
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -63,8 +68,8 @@ class ReadOnlyHost:
     def is_result(self, thread: int) -> bool:
         return False
 
-    def doubt(self, thread: int) -> TaskNodeRun.Doubt:
-        return TaskNodeRun.NONE
+    def doubt(self, thread: int) -> ResultDoubt:
+        return RESULT_AS_DECLARED
 
     def caught(self, thread: int) -> Failure | None:
         return None
@@ -103,7 +108,7 @@ class RunHost(ReadOnlyHost):
 
     waited_ms = 0
     """See `At.waited_ms`. The wait's arguments are computed as of its original start."""
-    step_doubt = TaskNodeRun.NONE
+    step_doubt = RESULT_AS_DECLARED
     """It belongs to `step_output`."""
     is_volatile = False
     """Whether a program has read the clock or drawn a random value."""
@@ -159,7 +164,7 @@ class RunHost(ReadOnlyHost):
         return step is not None and traits_of(step).has_result
 
     @override
-    def doubt(self, thread: int) -> TaskNodeRun.Doubt:
+    def doubt(self, thread: int) -> ResultDoubt:
         return self.step_doubt
 
     @override

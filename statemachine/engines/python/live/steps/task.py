@@ -10,7 +10,7 @@ from konik.api.pb.enums_pb2 import (
     TASK_SUCCESS,
     TASK_TIMEOUT,
 )
-from konik.api.pb.node_run_pb2 import Failure, TaskNodeRun
+from konik.api.pb.node_run_pb2 import RESULT_LOST, RESULT_OF_LATER_REVISION, Failure
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
@@ -148,10 +148,10 @@ def _has_usable_result(at: At, task: Task) -> bool:
     """Fails a successful call if the code is about to read its lost result. A rescue can then repeat it."""
     if not task.attempt.error.is_result_lost:
         if revisions.may_get_new_members(at.run.context, task.task_def, task.task_run.task_def_revision):
-            at.node_run.task.doubt = TaskNodeRun.NEW_MEMBERS
+            at.node_run.task.doubt = RESULT_OF_LATER_REVISION
         return True
     if at.run.plan.programs.output_type(at.thread.thread_spec_name, at.plan.name) == UNKNOWN:
-        at.node_run.task.doubt = TaskNodeRun.LOST
+        at.node_run.task.doubt = RESULT_LOST
         return True
     task.set_status(TASK_OUTPUT_SERDE_ERROR)
     task.save()
