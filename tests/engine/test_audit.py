@@ -144,7 +144,7 @@ def texts(message: Message) -> Iterator[str]:
 KEPT = {
     *("id", "name", "guid", "wf_spec_name", "cron_expression", "user_id", "user_group"),
     *("WfRunId", "WfSpecId", "TaskDefId", "StructDefId", "UserTaskDefId", "ExternalEventDefId", "WorkflowEventDefId"),
-    *("UserTaskRunId", "ScheduledWfRunId", "WorkflowMigrationPlanId", "OutputTopicConfig"),
+    *("TaskRunId", "UserTaskRunId", "ScheduledWfRunId", "WorkflowMigrationPlanId", "OutputTopicConfig"),
     *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Migrate", "Timestamp", "LimitSettings"),
     *("QuotaId", "TenantId", "PrincipalId", "ServerACLs", "PerTenantAclsEntry", "QueueSelection", "to_queue"),
 }
