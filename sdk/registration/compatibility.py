@@ -152,7 +152,8 @@ def _parameter_problems(old: Signature, new: Signature, by_meaning: bool = True)
     moves = comparison.moves(old.parameters, new.parameters, "the parameter {!r}")
     if any(not each.is_guess for each in moves):
         return moves
-    added = [each.name for each in new.parameters[len(before) :] if not each.has_default]
+    passed = {at for at, each in enumerate(old.parameters) if not each.is_optional}
+    added = [each.name for at, each in enumerate(new.parameters) if at not in passed and not each.has_default]
     return [
         *moves,
         *_argument_problems(old, new, by_meaning),

@@ -33,8 +33,14 @@ class Signature:
 
     @classmethod
     def by(cls, task: Task[Any], describer: Describer) -> Self:
+        is_detailed = isinstance(describer, DetailedDescriber)
         parameters = [
-            Field(each.name, describer.annotation(each.annotation), each.has_default)
+            Field(
+                each.name,
+                describer.annotation(each.annotation),
+                each.has_default,
+                is_optional=True if is_detailed and each.is_filled_by_worker else None,
+            )
             for each in task.parameters
             if not each.is_context
         ]

@@ -161,7 +161,8 @@ def record_id(part: Any) -> str | None:
 
 def parse_field(stored: Mapping[str, Any]) -> Field:
     type = parse_type(stored["type"])
-    return Field(stored["name"], type, stored["has_default"], stored.get("attribute"), stored.get("constraints"))
+    details = map(stored.get, ("attribute", "constraints", "is_optional"))
+    return Field(stored["name"], type, stored["has_default"], *details)
 
 
 def parse_classes(stored: Mapping[str, Any]) -> Classes:
@@ -212,7 +213,7 @@ def type_json(type: Type) -> TypeJson:
 
 
 def field_json(field: Field) -> dict[str, Any]:
-    details = _stored(attribute=field.attribute, constraints=field.constraints)
+    details = _stored(attribute=field.attribute, constraints=field.constraints, is_optional=field.is_optional)
     return {"name": field.name, "type": type_json(field.type), "has_default": field.has_default, **details}
 
 

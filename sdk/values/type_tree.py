@@ -195,7 +195,7 @@ class Field:
     constraints: Mapping[str, Any] | None = None
     """Those that the class's library checks and programs do not, by their keywords."""
     is_optional: bool | None = None
-    """Only for the key of a TypedDict: whether a value may lack it."""
+    """For the key of a TypedDict, whether a value may lack it. True for a parameter that calls leave to the worker."""
 
     @property
     def python_name(self) -> str:

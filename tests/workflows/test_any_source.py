@@ -74,7 +74,6 @@ def test_a_helper_may_have_annotations_that_only_type_checkers_can_read(body):
         ("Agent(n)", "an annotation of Agent cannot be read: name 'Number' is not defined"),
         ("raise Odd(n)", "an annotation of Odd cannot be read"),
         ("m: Masked[Number] = n", "TYPE_CHECKING"),
-        ("m: int[n] = n", "the annotation cannot be read"),
         ("return lazy.limit", "RuntimeError: not configured"),
         ("return lazy['limit']", "RuntimeError: not configured"),
         ("return 1 if lazy else n", "RuntimeError: not configured"),

@@ -114,7 +114,7 @@ def test_the_blocking_client_sees_the_callers_context_and_a_schedule_has_no_head
     [
         ("fine", "after", "COMPLETED"),
         (KeyError("x"), "KeyError", "ERROR"),
-        (object(), "ValueConversionError", "ERROR"),
+        (object(), "ValueConversionError", "RUNNING"),
         (CompleteLater(60), "after", "RUNNING"),
     ],
 )

@@ -174,9 +174,15 @@ def test_an_argument_depends_on_the_declarations_that_its_code_uses(edit):
     def declaring(rate=1, base=Exception, eq=True, pauses=True):
         error, kind = type("Missing", (base,), {}), make_dataclass("Line", [("units", int)], eq=eq)
 
-        @task
-        def price(units: int, rate: int = rate) -> int:
+        @task(name="price")
+        def single(units: int, rate: int = 1) -> int:
             return units * rate
+
+        @task(name="price")
+        def double(units: int, rate: int = 2) -> int:
+            return units * rate
+
+        price = single if rate == 1 else double
 
         def flow(total: int) -> None:
             @interrupt(moved, pauses=pauses)

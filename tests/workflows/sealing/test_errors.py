@@ -62,7 +62,8 @@ def test_nothing_that_is_exported_has_the_value(is_async, fault):
     with watching() as exports:
         cluster = watched(flow)
         run = cluster.start(flow, MARKER, fault, is_async)
-        assert run.status != "COMPLETED" and exports.events and "cannot be converted" not in exports.places()["logs"]
+        assert (run.status == "COMPLETED") == (fault == "result")  # The workflow ignores the result.
+        assert exports.events and "cannot be converted" not in exports.places()["logs"]
         assert exports.leaks(cluster) == []
 
 

@@ -6,13 +6,14 @@ A job gives the result of the plain Python call on a worker that can read it, or
 from dataclasses import dataclass, make_dataclass
 from datetime import timedelta
 from enum import IntEnum
+from inspect import signature
 from itertools import product
 from typing import Annotated
 
 import pytest
 
 from konik.api.pb.enums_pb2 import TASK_SCHEDULED, TASK_SUCCESS
-from konik.sdk import Limit, Var, task
+from konik.sdk import Limit, Var, source_files, task
 from konik.sdk.language.attempts import run_blocking
 from tests.engine.workers.fleet import pass_time
 from tests.workflows.standalone.rollouts import Site, Worker
@@ -69,6 +70,12 @@ TIMEOUTS = 1_000, 2_000
 
 ORDERS = ["".join(each) for each in product("on", repeat=4)]
 """An old worker runs at first. Each letter starts or stops the old worker or the new one."""
+
+
+@pytest.fixture(autouse=True)
+def literal_defaults(monkeypatch):
+    """The tasks have no source that could show it."""
+    monkeypatch.setattr(source_files, "literal_defaults", lambda function: set(signature(function).parameters))
 
 
 def arguments(text):
