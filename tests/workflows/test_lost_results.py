@@ -129,7 +129,8 @@ def test_an_operator_supplies_the_result(monkeypatch):
     assert "`konik rescue run --result JSON`" in konik("show", "run").stdout
     assert "amount" in konik("rescue", "-y", "run", "--result", '{"amount": []}', code=1).stderr
     assert run.is_held
-    konik("rescue", "-y", "run", "--result", '{"amount": 19.90}')
+    konik("rescue", "-y", "run", "--result", '{"amount": 19.90}', "--reason", "seen at the bank")
+    assert "seen at the bank" in konik("show", "run").stdout
     assert "not held at a lost result" in konik("rescue", "-y", "run", "--result", '{"amount": 1}', code=2).stderr
     assert cluster.migrate(reading).stayed == 0
     cluster.skip(DAY)

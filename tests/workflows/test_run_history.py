@@ -104,7 +104,7 @@ ACTIONS = [
 WITH_OWN_TESTS = """StartOwnRun SendOwnRequest AnswerOwnForm AnswerGuestForm EraseWfRun
     RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitchRule ApplyWorkflowMigrationPlan
     ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule PutExternalEvent PutCorrelatedEvent PutRequest
-    DeliverWebhook"""
+    DeliverWebhook SupplyResult"""
 ONLY_IN_THE_FORM = """SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment
     SaveGuestForm ChargeGuestUpload"""
 DATA_FOR_THE_CODE = """DeleteCorrelatedEvent ReportTask CompleteTask RenewLease

@@ -58,7 +58,7 @@ def test_the_numbers_of_threads_do_not_overflow(monkeypatch):
         result(fan_out, 50, keep_steps=10)
 
 
-def test_a_workflow_can_catch_the_error():
+def test_a_workflow_can_catch_the_error_once_its_hold_has_ended():
     def careful(rounds: int) -> str:
         try:
             fan_out(rounds)
@@ -66,7 +66,9 @@ def test_a_workflow_can_catch_the_error():
             return "caught"
         return "done"
 
-    assert result(careful, 20) == "caught"
+    run = Cluster(flow := workflow(careful)).start(flow, 20)
+    run.fail()
+    assert run.result == "caught"
 
 
 def test_handlers_count_too():
