@@ -14,6 +14,8 @@ EXCEPTIONS = {
     "sdk/cli/sources.py": {"-packages"},
     # Release 0.4.0 has stored these digests.
     "sdk/compiler/codegen/factory_digests.py": {"getclosurevars"},
+    # Python has no audit event for a read of the environment. Missing one only leaves a constructor unrefused.
+    "sdk/compiler/translation/environment.py": {"f_code", "setprofile"},
     # Released programs depend on these checks, also for functions without a source file.
     "sdk/released_bytecode.py": {"import dis", "co_code", "co_consts", "co_names"},
     # It tests whole code objects for equality, to prove that a file is the one that Python has loaded.

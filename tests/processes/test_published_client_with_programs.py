@@ -58,6 +58,8 @@ def order(lines: list[Line], needs_approval: bool = False) -> Decimal:
     total = sum(prices, Decimal(0))
     if total > 100:
         raise TooExpensive("over 100")
+    if total < 0:
+        raise ValueError("below 0")
     if needs_approval:
         with timeout(timedelta(hours=1)):
             approved.wait("never")
@@ -149,7 +151,7 @@ def test_a_completed_run_has_its_result_and_variables(client):
 
 @pytest.mark.parametrize(
     ("lines", "status", "message"),
-    [([{"price": 101}], LHStatus.EXCEPTION, "over 100"), ([{"price": "9e999"}] * 2, LHStatus.ERROR, "exponents")],
+    [([{"price": 101}], LHStatus.EXCEPTION, "over 100"), ([{"price": -1}], LHStatus.ERROR, "below 0")],
 )
 def test_a_failed_run_says_why(client, lines, status, message):
     run = client.ended(start(client, lines))
