@@ -649,6 +649,12 @@ INFINITE_FLOATS: Final = Change(9)
 """In this language version, and for a job, the check of an input or an event accepts an infinite float."""
 TRAVELLING_ENUMS: Final = Change(9)
 """In this language version, a tag keeps the class of a `str` or `int` enum's member where no type names it."""
+TIME_SHORTHANDS: Final = Change(9)
+"""In this language version, time formats have the directives that stand for several others, such as `%X`."""
+OPTIONAL_OFFSETS: Final = Change(9)
+"""In this language version, `%z` of `strptime` also matches a time without an offset, as in Python 3.15."""
+TUPLES_WITH_OPERATORS: Final = Change(9)
+"""In this language version, a named tuple with its own arithmetic or comparisons still has a tuple's items."""
 
 
 class UnknownVersion(Exception):

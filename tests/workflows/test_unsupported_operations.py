@@ -77,7 +77,7 @@ def outcome(body):
         "logging.info('%s', zip(text))",
         "return {'a': typed().keys()}",
         "return ValueError(n)",
-        "return f'{datetime.now(UTC):%c}'",
+        "return f'{datetime.now(UTC):%s}'",
         "datetime.strptime(text, '%j')",
         "datetime.fromtimestamp(n)",
         "datetime(2026, 1, n).timestamp()",
@@ -172,8 +172,11 @@ def test_the_compiler_knows_the_directives_of_a_run():
     def accepted(pattern):
         return {each for each in string.ascii_letters if pattern.fullmatch(f"%{each}")}
 
-    assert accepted(unsupported_operations._WRITTEN_TIME) == time_text._DIRECTIVES.keys() ^ {"%", "Z"}
-    assert accepted(unsupported_operations._PARSED_TIME) == time_text._PATTERNS.keys()
+    assert accepted(unsupported_operations._WRITTEN_TIME) == {
+        *time_text._DIRECTIVES,
+        *time_text._WRITTEN_SHORTHANDS,
+    } ^ {"%", "Z"}
+    assert accepted(unsupported_operations._PARSED_TIME) == {*time_text._PATTERNS, *time_text._PARSED_SHORTHANDS}
 
 
 MODELS = """
@@ -219,7 +222,7 @@ def flow(n: int = 1, day: date = date(2027, 1, 1)):
         "pow(Decimal(n), 2, 3)",
         "'%c' % n",
         "'{} {:n}'.format(n, n)",
-        "format(day, '%c')",
+        "format(day, '%s')",
         "n in Bits",
         "bytes(str(n), 'utf-16')",
         "Counter([n]) < Counter([2])",

@@ -7,6 +7,7 @@ from pathlib import PurePath
 from typing import Any, get_args
 
 from konik.api.programs import tree, walker
+from konik.api.programs.special_methods import UNRELATED_TO_ITEMS
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks.class_options import OPERATORS
 from konik.sdk.compiler.checks.sent_values import Values
@@ -18,15 +19,17 @@ from konik.sdk.values import schema
 from konik.sdk.values.type_tree import Marked, Opaque, Type, walk
 
 _ANY = OPERATORS - {"__format__", "__setattr__"}
-"""A class that has one of these gets no arithmetic, no items and no iteration."""
+"""A class that has one of these gets no arithmetic."""
+_ITEMS = _ANY - UNRELATED_TO_ITEMS
+"""A named tuple that has one of these gets no items and no iteration. For other classes, `_ANY` applies there too."""
+_ASSIGNMENT = frozenset({"__setattr__"})
 _DEEP = Operation.TEXT | Operation.HASH | Operation.DUMP
 _NONE = frozenset[str]()
 _ORDER, _EQUALITY = frozenset({"__lt__", "__le__", "__gt__", "__ge__"}), frozenset({"__eq__", "__ne__"})
 _TRUTH = frozenset({"__bool__", "__len__"})
 _OF_FUNCTIONS = {
-    **dict.fromkeys(
-        "len abs int float round list tuple set enumerate reversed iter any all dict frozenset".split(), _ANY
-    ),
+    **dict.fromkeys(("abs", "int", "float", "round"), _ANY),
+    **dict.fromkeys("len list tuple set enumerate reversed iter any all dict frozenset".split(), _ITEMS),
     **dict.fromkeys(("str", "repr", "format", "json.dumps"), _NONE),
     "bool": _TRUTH,
 }
@@ -51,10 +54,12 @@ class ClosedValues:
         for annotation, methods in self._operands(node):
             if (kind := class_of(annotation)) is None or kind in self._uncertain:
                 continue
+            needed = _ANY if methods is _ITEMS and not issubclass(kind, tuple) else methods
             if self._is_opaque(kind):
                 yield _only_passed_on(kind)
-            elif methods.intersection(self._entry(kind).get("unsupported", ())):
-                yield f"a run cannot call the operators of {self._entry(kind)['name']}. Call a named method"
+            elif lacking := sorted(needed.intersection(self._entry(kind).get("unsupported", ()))):
+                advice = "Assign the field in a @task" if methods is _ASSIGNMENT else "Call a named method"
+                yield f"a run cannot call the {' or '.join(lacking)} of {self._entry(kind)['name']}. {advice}"
         if isinstance(node, tree.MethodCall) and node.name in ("model_dump", "model_dump_json"):
             if node.name == "model_dump_json" or node.keywords.get("mode") == "json":
                 id = self._module.class_ids.get(class_of(self._values.type_of(node.receiver)), "")
@@ -81,22 +86,24 @@ class ClosedValues:
             case tree.BinaryOp("%", str(), value) | tree.FormatField(value) | tree.Attribute(value):
                 is_tested = isinstance(node, tree.Attribute) and node.name == "__class__"
                 return [] if is_tested else [(type_of(value), _NONE)]
+            case tree.Assign(tree.Attribute(owner)):
+                return [(type_of(owner), _ASSIGNMENT)]
             case tree.BinaryOp(_, left, right) | tree.InPlaceOp(_, left, right):
                 return [(type_of(left), _ANY), (type_of(right), _ANY)]
             case tree.Compare("in" | "not in", item, value):
-                return [(type_of(item), _NONE), (type_of(value), _ANY)]
+                return [(type_of(item), _NONE), (type_of(value), _ITEMS)]
             case ir.If(value) | ir.While(value) | tree.Choose(value) | tree.UnaryOp("not", value):
                 return [(type_of(value), _TRUTH)]
             case tree.AndOp([*tested, _]) | tree.OrOp([*tested, _]):
                 return [(type_of(each), _TRUTH) for each in tested]
-            case tree.UnaryOp(_, value) | tree.Item(value) | tree.Star(value):
+            case tree.UnaryOp(_, value):
                 return [(type_of(value), _ANY)]
             case tree.IsInstance(value, classes) if list(classes) != ["NoneType"]:
                 return [(type_of(value), _NONE)]
             case tree.MethodCall(value):
                 return [(type_of(value), _NONE)]
-            case ir.For(_, value) | tree.ForClause(_, value):
-                return [(type_of(value), _ANY)]
+            case ir.For(_, value) | tree.ForClause(_, value) | tree.Item(value) | tree.Star(value):
+                return [(type_of(value), _ITEMS)]
             case tree.Compare("==" | "!=" | "<" | "<=" | ">" | ">=" as symbol, left, right) if right is not None:
                 return [(type_of(each), _EQUALITY if symbol in ("==", "!=") else _ORDER) for each in (left, right)]
             case tree.BuiltInCall(name, [value]) if name in _OF_FUNCTIONS:
@@ -104,9 +111,10 @@ class ClosedValues:
             case tree.BuiltInCall(name, [first, *others], keywords) if name in _OF_AGGREGATES and "key" not in keywords:
                 is_pair = others and name != "sum"
                 item = type_of(first) if is_pair else element_of(type_of(first))
-                return [(type_of(first), _NONE), (item, _OF_AGGREGATES[name])]
+                starts = [(type_of(start), _ANY) for start in (*others, *keywords.values()) if name == "sum"]
+                return [(type_of(first), _NONE), (item, _OF_AGGREGATES[name]), *starts]
             case tree.BuiltInCall("zip", given):
-                return [(type_of(each), _ANY) for each in given]
+                return [(type_of(each), _ITEMS) for each in given]
             case _:
                 return []
 
@@ -116,7 +124,7 @@ def _uncertain_classes(to: Translator) -> set[type]:
     found = set[type]()
     for variable in {each.variable for each in to.accesses}:
         generic = [each for each in variable.assigned_types if get_args(each)]
-        if any(each != generic[0] for each in generic):
+        if any(each != generic[0] and class_of(each) is class_of(generic[0]) for each in generic):
             found.update(classes_in(generic[0], Operation.DEEP_COPY))
     return found
 

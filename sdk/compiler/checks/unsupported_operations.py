@@ -12,21 +12,22 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
 from string import Formatter
-from typing import override
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.checks.bindings import Binding, BoundValues
 from konik.sdk.compiler.checks.closed_values import ClosedValues
 from konik.sdk.compiler.checks.sent_values import Values
 from konik.sdk.compiler.translation.masking import Refuse
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.types import Annotation, class_of, is_exception_class
+from konik.sdk.compiler.types import class_of, is_exception_class
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.values.records import is_record, library_of, record_of
 
 _MOVE = "Move this into a @task"
-_WRITTEN_TIME = re.compile(r"(?:[^%]|%[%aAbBdDefFGHIjmMpRSTuUVwWyYzZ]|%-[dHIjmMS])*")
-_PARSED_TIME = re.compile(r"(?:[^%]|%[%aAbBdfHImMpSyYz])*")
+_DIRECTIVE = re.compile(r"%[-:_^#0EO]?.?", re.DOTALL)
+_WRITTEN_TIME = re.compile(r"%[%aAbBcdDefFGHIjmMprRSTuUVwWxXyYzZ]|%-[dHIjmMS]")
+_PARSED_TIME = re.compile(r"%[%aAbBcdDefFHImMprRSTxXyYz]")
 _LOCAL_NUMBER = re.compile(r"(.?[<>=^])?[-+ #\d.]*n")
 _GROUPED_FRACTION = re.compile(r"(.?[<>=^])?[-+ z#\d,_]*\.\d*[,_].?")
 _PERCENT_FIELD = re.compile(r"%(?:\([^)]*\))?[-+ #\d.*]*(.)")
@@ -34,62 +35,46 @@ _ITERATING = frozenset("dict enumerate frozenset iter list set sorted tuple".spl
 _CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
 
 
-class _Arguments(Values):
-    """Also knows the types that a call gives to parameters without annotations, such as `self`."""
-
-    def __init__(self, to: Translator) -> None:
-        super().__init__(to)
-        self.given: Mapping[str, Annotation] = {}
-        """For the function that is being read."""
-
-    @override
-    def type_of(self, code: walker.Code) -> Annotation:
-        match code:
-            case ir.Variable(name, thread=None, type=None):
-                return self.given.get(name)
-            case tree.Attribute(ir.Variable(thread=None, type=None) as owner, name):
-                kind = class_of(self.type_of(owner))
-                return getattr(record_of(kind).fields.get(name), "type", None) if is_record(kind) else None
-            case _:
-                return super().type_of(code) or self._to.sites.get(id(code), (None, None))[1]
-
-    def of_call(self, call: tree.Node, function: tree.FunctionDefinition) -> dict[str, Annotation]:
-        """A function that assigns a parameter, or tests classes, may use another type than it has got."""
-        nodes = list(walker.walk(function.body))
-        if any(isinstance(each, tree.IsInstance) or ir.is_class(each) for each in nodes):
-            return {}
-        match call:
-            case tree.FunctionCall(_, _, keywords):
-                given = dict(keywords)
-            case tree.MethodCall(owner) | tree.Attribute(owner):
-                given = dict.fromkeys(function.parameters[:1], owner)
-            case _:
-                raise AssertionError(f"{call!r} calls no function")
-        targets = [x.target for x in nodes if isinstance(x, tree.Assign | tree.Let | ir.For | tree.ForClause)]
-        assigned = {each.name for each in walker.find(targets, ir.Variable)}
-        return {name: self.type_of(code) for name, code in given.items() if name not in assigned}
-
-
 def check(to: Translator) -> None:
-    values = _Arguments(to)
+    values = BoundValues(to)
     closed = ClosedValues(values, to)
     for use in to.uses[: to.own_uses]:
         for problem in closed.problems_inside(use):
             raise use.source.error(use.node, problem)
     source = to.context.scope.source
     at_heading = partial(source.error, source.tree)
-    pending: list[tuple[tree.Block, Mapping[str, Annotation], Refuse]] = [(x.body, {}, at_heading) for x in to.threads]
+    pending: list[tuple[tree.Block, Mapping[str, Binding], Refuse]] = [(x.body, {}, at_heading) for x in to.threads]
     reached = set[tuple[str, str]]()
-    for body, types, refuse in pending:
-        values.given = types
-        for node in walker.walk(body):
+    for body, parameters, refuse in pending:
+        for node in values.walk(body, parameters):
             refuse = partial(_error_at, node) if isinstance(node, ir.Place) else refuse
-            for problem in (*_unsupported(node, values, to), *_of_models(node, values, to), *closed.problems(node)):
+            for variant in (node, *_with_strings(node, values)):
+                for problem in (*_unsupported(variant, values, to), *_of_models(variant, values, to)):
+                    raise _nearest_refusal(node, refuse, to)(problem)
+            for problem in closed.problems(node):
                 raise _nearest_refusal(node, refuse, to)(problem)
             if (function := to.module.functions.get(id := _called(node, values, to))) is not None:
                 given = values.of_call(node, function)
                 pending += [] if (id, repr(given)) in reached else [(function.body, given, refuse)]
                 reached.add((id, repr(given)))
+
+
+def _with_strings(node: tree.Node, values: BoundValues) -> Iterator[tree.Node]:
+    """Yields copies of an operation that have a string literal in place of an operand which gives that string."""
+    if not isinstance(node, tree.BuiltInCall | tree.MethodCall | tree.BinaryOp | tree.FormatField):
+        return
+    for operand in walker.children(node):
+        for text in values.strings_of(operand):
+            yield node.with_parts([_replaced(part, operand, text) for part in node.parts()])
+
+
+def _replaced(part: object, operand: tree.Node, text: str) -> object:
+    """Unlike `walker.rewrite`, this keeps the other operands, whose types are recorded under their `id`."""
+    if isinstance(part, list | tuple):
+        return [_replaced(item, operand, text) for item in part]
+    if isinstance(part, dict):
+        return {name: _replaced(item, operand, text) for name, item in part.items()}
+    return text if part is operand else part
 
 
 def _called(node: tree.Node, values: Values, to: Translator) -> str:
@@ -121,8 +106,6 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             yield from _not_data("send", [each.code for each in node.arguments], values)
         case tree.Assign(target, value) if target is to.context.calls[0].result:
             yield from _not_data("send", [value], values)
-        case tree.FormatField(value, conversion, tree.FString([str(text)])):
-            yield from _unsupported(tree.FormatField(value, conversion, text), values, to)
         case tree.FormatField(value, None, str(text)) if class_of(values.type_of(value)) in (date, datetime, time):
             yield from _unsupported(tree.MethodCall(value, "strftime", [text]), values, to)
         case tree.FormatField(_, _, str(text)) if _LOCAL_NUMBER.fullmatch(text):
@@ -160,11 +143,10 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             yield from _not_data("print", [*given], values)
             if len(given) > 1 and "OSError" in to.module.classes[id]["mro"]:
                 yield "a run cannot make an OSError with an error number. Pass only a message"
-        case tree.MethodCall(_, "strftime", [str(text)]) if not _WRITTEN_TIME.fullmatch(text):
-            yield f"a run cannot write the time format {text!r}. {_MOVE}"
-        case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]) if not _PARSED_TIME.fullmatch(text):
-            yield f"a run cannot parse the time format {text!r}. {_MOVE}"
+        case tree.MethodCall(_, "strftime", [str(text)]) | tree.MethodCall(_, "strftime", [], {"format": str(text)}):
+            yield from _of_directives("write", text, _WRITTEN_TIME)
         case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]):
+            yield from _of_directives("parse", text, _PARSED_TIME)
             if "%d" in (fields := re.findall("%.", text)) and "%y" not in map(str.lower, fields):
                 yield f"Python parses no day without a year. Add a year to the string, and %Y to {text!r}"
         case tree.BuiltInCall("datetime.datetime.fromtimestamp", [_] | [_, None], named) if named in ({}, {"tz": None}):
@@ -195,6 +177,12 @@ def _format_fields(node: tree.Node) -> Iterator[tree.FormatField]:
                         yield tree.FormatField(arguments[key], None, spec)
         case _:
             pass
+
+
+def _of_directives(action: str, text: str, supported: re.Pattern[str]) -> Iterator[str]:
+    for directive in _DIRECTIVE.findall(text):
+        if not supported.fullmatch(directive):
+            yield f"a run cannot {action} the directive {directive} of the time format {text!r}. {_MOVE}"
 
 
 def _of_codecs(arguments: list[tree.Expression]) -> Iterator[str]:

@@ -21,6 +21,7 @@ from konik.statemachine.programs.values.decimals import decimal_error, in_contex
 from konik.statemachine.programs.values.kinds import (
     Deque,
     List,
+    Record,
     Sequence,
     Zone,
     checked_decimal,
@@ -68,12 +69,23 @@ def binary(runtime: Runtime, symbol: str, a: Value, b: Value, in_place: bool = F
         result = _numbers(runtime, symbol, a, b)
     else:
         runtime.spend(8)
+        if type(a) is Record or type(b) is Record:
+            _refuse_own_arithmetic(runtime, symbol, a, b)
         result = _in_place(runtime, symbol, a, b) if in_place else NotImplemented
         if result is NotImplemented:
             result = _others(runtime, symbol, a, b)
     if result is NotImplemented:
         raise _wrong_operands(symbol, a, b, in_place)
     return result
+
+
+def _refuse_own_arithmetic(runtime: Runtime, symbol: str, a: Value, b: Value) -> None:
+    """`plain` turns a named tuple into a tuple even if its class has an operator, which Python would call here."""
+    if not version.TUPLES_WITH_OPERATORS.is_in(runtime.language) or (symbol == "%" and type(a) is str):
+        return
+    for operand in (a, b):
+        if type(operand) is Record and operand.cls.library == "namedtuple":
+            operand.cls.refuse_operators()
 
 
 def _wrong_operands(symbol: str, a: Value, b: Value, in_place: bool) -> Raised:

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import unsupported, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.strings.unicode import string_repr
@@ -58,6 +59,8 @@ _DIRECTIVES: Final[dict[str, Callable[[datetime], str]]] = {
     "Y": lambda moment: _year(moment.year),
     "z": _offset,
 }
+_WRITTEN_SHORTHANDS: Final = {"c": "%a %b %e %H:%M:%S %Y", "r": "%I:%M:%S %p", "x": "%m/%d/%y", "X": "%H:%M:%S"}
+"""As in the C locale, which Python has unless a program calls `setlocale`."""
 _UNPADDED: Final = frozenset(f"-{letter}" for letter in "dHIjmMS")
 _DIRECTIVE: Final = re.compile(r"%(-?.?)", re.DOTALL)
 
@@ -72,6 +75,8 @@ def strftime(meter: Meter, value: date | time, template: str) -> str:
             return meter.abbreviation(clock) or ""
         if found[1] in _UNPADDED:
             return str(int(_DIRECTIVES[found[1][1]](moment)))
+        if found[1] in _WRITTEN_SHORTHANDS and version.TIME_SHORTHANDS.is_in(meter.language):
+            return strftime(meter, value, _WRITTEN_SHORTHANDS[found[1]])
         if found[1] not in _DIRECTIVES:
             raise unsupported(f"the strftime directive {found[0]}")
         return _DIRECTIVES[found[1]](moment)
@@ -182,6 +187,15 @@ _PATTERNS: Final = {
     "f": r"\d{1,6}",
     "z": r"[-+]\d\d(?::[0-5]\d(?::[0-5]\d)?|[0-5]\d(?:[0-5]\d)?)|(?-i:Z)",
 }
+_PARSED_SHORTHANDS: Final = {
+    **_WRITTEN_SHORTHANDS,
+    "c": "%a %b %d %H:%M:%S %Y",
+    "D": "%m/%d/%y",
+    "e": "%d",
+    "F": "%Y-%m-%d",
+    "R": "%H:%M",
+    "T": "%H:%M:%S",
+}
 _SAME_FIELD: Final = {"y": "Y", "b": "m", "B": "m", "I": "H"}
 _MONTH_NUMBERS: Final = {month[:3].lower(): number for number, month in enumerate(_MONTHS, 1)}
 
@@ -189,8 +203,9 @@ _MONTH_NUMBERS: Final = {month[:3].lower(): number for number, month in enumerat
 def strptime(meter: Meter, text: str, template: str) -> datetime:
     if max(len(text), len(template)) > _ISO_LENGTH_MAX or not (text.isascii() and template.isascii()):
         raise unsupported(f"strptime of text that is not ASCII or is longer than {_ISO_LENGTH_MAX} characters")
-    meter.spend(100 + 4 * len(template))
-    fields = _match_template(meter, text, _steps(template))
+    expanded = _without_shorthands(meter, template)
+    meter.spend(100 + 4 * len(expanded))
+    fields = _match_template(meter, text, _steps(expanded))
     if fields is None:
         raise value_error(f"time data {text!r} does not match format {template!r}")
     if fields["rest"]:
@@ -209,6 +224,12 @@ def strptime(meter: Meter, text: str, template: str) -> datetime:
 
 _COMPILED: Final = {letter: re.compile(pattern, re.IGNORECASE) for letter, pattern in _PATTERNS.items()}
 _FIELD_LENGTH_MAX: Final = 9
+
+
+def _without_shorthands(meter: Meter, template: str) -> str:
+    if not version.TIME_SHORTHANDS.is_in(meter.language):
+        return template
+    return _DIRECTIVE.sub(lambda found: _PARSED_SHORTHANDS.get(found[1], found[0]), template)
 
 
 def _steps(template: str) -> list[str]:
@@ -236,6 +257,8 @@ def _match_template(meter: Meter, text: str, steps: list[str]) -> dict[str, str]
             if text[at : at + 1].lower() == step[0].lower():
                 pending.append((number + 1, at + 1, fields))
         else:
+            if step == "%z" and version.OPTIONAL_OFFSETS.is_in(meter.language):
+                pending.append((number + 1, at, fields))
             for end in range(at + 1, min(at + _FIELD_LENGTH_MAX, len(text)) + 1):
                 if _COMPILED[step[1]].fullmatch(text, at, end):
                     pending.append((number + 1, end, {**fields, step[1]: text[at:end]}))

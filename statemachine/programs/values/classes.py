@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
 
 from konik.api.programs import enum_tags
+from konik.api.programs.special_methods import UNRELATED_TO_ITEMS
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported
 from konik.statemachine.programs.objects import Value
@@ -46,9 +47,13 @@ class UserClass:
     entry: dict[str, Any]
     """The class's JSON, unchecked beyond the other attributes. The codec reads its own keys here."""
     own_operator: str | None = field(init=False)
+    has_plain_items: bool = field(init=False)
+    """Whether none of its own operators concerns the length or the items of a value."""
 
     def __post_init__(self) -> None:
-        self.own_operator = min((name for name in self.unsupported - _NOT_OPERATORS if name[:2] == "__"), default=None)
+        operators = {name for name in self.unsupported - _NOT_OPERATORS if name[:2] == "__"}
+        self.own_operator = min(operators, default=None)
+        self.has_plain_items = operators <= UNRELATED_TO_ITEMS
 
     def refuse(self, *special_methods: str) -> None:
         """Raises Unsupported if the class has its own version of one of these methods."""

@@ -256,7 +256,9 @@ def plain(meter: Meter, value: Value) -> Value:
     if not ((kind is EnumMember and value.cls.mixin) or (kind is Record and value.cls.library == "namedtuple")):
         return value
     if value.cls.unsupported:
-        value.cls.refuse_operators()
+        is_tuple = kind is Record and value.cls.has_plain_items and version.TUPLES_WITH_OPERATORS.is_in(meter.language)
+        if not is_tuple:
+            value.cls.refuse_operators()
     return value.value if kind is EnumMember else Tuple(meter, list(value.all().values()))
 
 

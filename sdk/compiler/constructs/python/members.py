@@ -137,7 +137,7 @@ def _add_special_methods(kind: type, to: Translator) -> None:
     members = {name: member for name, member in own_members(kind) if inspect.isfunction(member)}
     defined = {name for name, member in own_members(kind) if member is not None}
     operators = defined & OPERATORS | _generated_differently(kind)
-    has_operator = bool(operators - {"__repr__", "__format__", "__setattr__"})
+    has_operator = bool(operators - {"__repr__", "__format__", "__setattr__"}) and not issubclass(kind, tuple)
     unsupported = sorted(operators if has_operator else operators | (defined & FURTHER_OPERATORS))
     unsupported += members.keys() & {"__replace__"}
     for name in sorted(members.keys() & {"__str__", "__repr__", "__post_init__", "__attrs_post_init__"}):
