@@ -123,7 +123,6 @@ REFUSED = [
     ("print(order, sep=str(order))", "print(order, sep=str(order))", "Write an f-string"),
     ("time.sleep(1)", "time.sleep(1)", "Write sleep(timedelta("),
     ("datetime.now()", "datetime.now()", "Write datetime.now(UTC)"),
-    ("datetime.utcnow()", "datetime.utcnow()", "Write datetime.now(UTC)"),
     ('re.match("a", order.customer)', 're.match("a", order.customer)', "regular expression"),
     ("order.save()", 'open("orders.txt")', "does I/O"),
     ("forever(1)", "forever(n + 1)", "Write a loop"),

@@ -7,13 +7,14 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from konik.sdk.compiler.library import base_encodings, basics, digests, urls
+from konik.sdk.compiler.library import base_encodings, basics, digests, paths, urls
 
 _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "typing:assert_never": basics.assert_never,
     "operator:add": basics.add,
     "operator:sub": basics.sub,
     "operator:mul": basics.mul,
+    "functools:reduce": basics.reduce,
     "time:monotonic": basics.seconds,
     "time:perf_counter": basics.seconds,
     "time:monotonic_ns": basics.nanoseconds,
@@ -32,6 +33,11 @@ _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "base64:urlsafe_b64decode": base_encodings.urlsafe_b64decode,
     "base64:b32encode": base_encodings.b32encode,
     "base64:b32decode": base_encodings.b32decode,
+    "posixpath:join": paths.join,
+    "posixpath:split": paths.split,
+    "posixpath:dirname": paths.dirname,
+    "posixpath:basename": paths.basename,
+    "posixpath:splitext": paths.splitext,
     "urllib.parse:quote": urls.quote,
     "urllib.parse:quote_plus": urls.quote_plus,
     "urllib.parse:urlencode": urls.urlencode,

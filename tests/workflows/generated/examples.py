@@ -7,8 +7,8 @@ from zoneinfo import ZoneInfo
 PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_text()
 
 MODULE = """
-import base64, calendar, copy, dataclasses, enum, hashlib, itertools, json, math, operator, random, typing
-import time as clock
+import base64, calendar, copy, dataclasses, enum, functools, hashlib, itertools, json, math, operator, os, random
+import time as clock, typing
 from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -75,7 +75,7 @@ FUNCTIONS = {
         list(itertools.permutations(xs, 2)); list(itertools.product(xs, s)); list(itertools.takewhile(bool, xs))
         list(itertools.starmap(lambda a, b: [b, a], zip(xs, s))); list(map(list, itertools.tee(xs)))
         list(itertools.zip_longest(xs, s))""",
-    "`operator`": "operator.add(n, x); operator.sub(n, x); operator.mul(n, x)",
+    "`operator`, `functools`": "operator.add(n, x); operator.sub(n, x); operator.mul(n, x); functools.reduce(max, xs)",
     "Other built-ins": """
         abs(-n); round(x); divmod(n, 2); pow(n, 2); bin(n); oct(n); hex(n); chr(n); ord(s[0]); repr(s); ascii(s)
         format(x, '>6'); callable(len); isinstance(n, int); type(n).__name__
@@ -89,7 +89,7 @@ FUNCTIONS = {
         date(2026, n, 1); time(n); datetime(2026, n, 1); timedelta(n); timezone(timedelta(hours=n))
         date.fromisoformat(s); datetime.fromisoformat(s); time.fromisoformat(s[5:7]); date.fromordinal(n)
         datetime.now(UTC).tzinfo; datetime.fromtimestamp(x, UTC); datetime.combine(date(2026, n, 1), time(n))
-        datetime.strptime(s, '%Y-%m-%d')""",
+        datetime.strptime(s, '%Y-%m-%d'); datetime.utcnow().tzinfo; datetime.utcfromtimestamp(x)""",
     "`zoneinfo`, `calendar`": """
         datetime(2026, n, 29, 3, tzinfo=ZoneInfo('Europe/Berlin')).isoformat(); calendar.monthrange(2026, n)[1]
         calendar.isleap(n)""",
@@ -114,6 +114,8 @@ FUNCTIONS = {
         base64.standard_b64decode('YQ=='); base64.urlsafe_b64encode(s.encode(), padded=False)
         base64.urlsafe_b64decode('-_8'); base64.b32encode(s.encode()); base64.b32decode('me======', casefold=True)""",
     "`urllib.parse`": "quote(s); quote_plus(s); urlencode({s: n})",
+    "`os.path`, `posixpath`": """
+        os.path.join(s, s); os.path.split(s); os.path.dirname(s); os.path.basename(s); os.path.splitext(s)""",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
         bool(run_id()); deque(xs, maxlen=2); uuid3(UUID(int=1), s); uuid5(UUID(int=1), s)""",

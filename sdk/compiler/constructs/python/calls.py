@@ -6,6 +6,7 @@ import enum
 import inspect
 import logging
 import operator
+import os
 import sys
 import types
 import typing
@@ -48,7 +49,7 @@ from konik.sdk.compiler.constructs.steps import (
     tasks,
     waits,
 )
-from konik.sdk.compiler.library import equivalent_of, is_named, operations
+from konik.sdk.compiler.library import equivalent_of, is_named, operations, paths
 from konik.sdk.compiler.source import parameters_of, signature_of
 from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
@@ -217,6 +218,8 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
     if inspect.ismethoddescriptor(called) and node.args and called.__name__ in catalog.METHODS:  # `str.lower(text)`
         rest = ast.copy_location(ast.Call(node.func, node.args[1:], node.keywords), node)
         return built_ins.call_method(expression(node.args[0], to), called.__name__, rest, to)
+    if isinstance(called, types.FunctionType) and called.__module__ == paths.__name__:
+        return _path_function(called, node, to)
     if isinstance(function, types.FunctionType) and functions.is_users(function, to):
         arguments = arguments_for(signature_of(typing.cast(Any, called)), node, to)
         # A bound method passes its object as the first argument.
@@ -245,6 +248,33 @@ def _django_now(node: ast.Call, to: Translator) -> Operand:
     if settings.configured and not settings.USE_TZ:
         raise to.refuse(node, "without USE_TZ, now() depends on the machine's time zone. Write datetime.now(UTC)")
     return Computed(ir.call("datetime.datetime.now", to.code(Known(UTC), node)), datetime)
+
+
+def _utcnow(node: ast.Call, to: Translator) -> Operand:
+    _exactly(0, node, to)
+    return _naive_utc("datetime.datetime.now", [], node, to)
+
+
+def _utcfromtimestamp(node: ast.Call, to: Translator) -> Operand:
+    (timestamp,) = _exactly(1, node, to)
+    return _naive_utc("datetime.datetime.fromtimestamp", [to.code(timestamp, node)], node, to)
+
+
+def _naive_utc(name: str, arguments: list[tree.Expression], node: ast.Call, to: Translator) -> Operand:
+    """This is an expression and no function of the library, so that the checks can see that the result is naive."""
+    aware = ir.call(name, *arguments, to.code(Known(UTC), node))
+    return Computed(tree.MethodCall(aware, "replace", [], {"tzinfo": None}), datetime)
+
+
+def _path_function(function: types.FunctionType, node: ast.Call, to: Translator) -> Operand:
+    """A run cannot look into a `Path`, so only a constant one can be an argument."""
+    arguments = arguments_for(signature_of(function), node, to)
+    for position, argument in enumerate(arguments.positional):
+        if isinstance(argument, Known) and isinstance(argument.value, os.PathLike):
+            arguments.positional[position] = Known(os.fspath(argument.value))
+        elif issubclass(class_of(type_of(argument)) or object, os.PathLike):
+            raise to.refuse(node, "a run can only pass a Path on. Declare the value as a str, or use it in a @task")
+    return functions.call_function(function, arguments, node, to)
 
 
 def _cached_result(getter: Any, node: ast.Call, to: Translator) -> Known:
@@ -449,6 +479,8 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     hasattr: partial(reflection.call, "hasattr"),
     callable: _callable,
     typing.cast: _cast,
+    datetime.utcnow: _utcnow,
+    datetime.utcfromtimestamp: _utcfromtimestamp,
     **{operation: partial(_operation, operation) for operation in operations.ALL},
     print: logs.print_line,
     primitives.run_id: partial(_of_run, "konik.run_id"),

@@ -1,0 +1,107 @@
+"""`reduce`, the functions of `os.path` and the naive UTC clocks give CPython's results."""
+
+import itertools
+from datetime import UTC, datetime
+
+import pytest
+
+from konik.sdk import WorkflowSyntaxError
+from konik.testing import Cluster
+from tests.workflows.python import module_of, same_as_python
+
+PROGRAM = """
+import operator, os, posixpath
+from datetime import UTC, datetime
+from functools import reduce
+from pathlib import Path
+from konik.sdk import task, workflow
+
+ROOT = Path("/srv")
+
+def longer(a, b):
+    return b if len(b) > len(a) else a
+
+def total(numbers):
+    return reduce(lambda a, b: a + b, numbers, 0)
+
+@task
+def joined(a: str, b: str) -> str:
+    return a + b
+
+@task
+def folder() -> Path:
+    return Path("a")
+
+@workflow
+def flow(values: list[str]):
+    try:
+        return EXPRESSION
+    except TypeError as error:
+        return str(error)
+"""
+PATHS = ["".join(letters) for size in range(5) for letters in itertools.product("a./", repeat=size)]
+
+
+def flow_of(expression):
+    return module_of(PROGRAM.replace("EXPRESSION", expression)).flow
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "[[*os.path.split(v), os.path.dirname(v), posixpath.basename(v), *os.path.splitext(v)] for v in values]",
+        "[[os.path.join(v), os.path.join(v, 'b', ''), os.path.join('b', v, v)] for v in values]",
+        "os.path.join(ROOT, values[1])",
+        "[os.path.splitext(os.path.join(b'b', v.encode()))[1].decode() for v in values]",
+        "os.path.join(values[1], b'b')",
+        "os.path.join(values[1], None)",
+        "os.path.basename(len(values))",
+    ],
+)
+def test_a_path_function_gives_the_result_of_python(expression):
+    same_as_python(flow_of(expression), PATHS)
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "reduce(operator.add, values)",
+        "reduce(longer, values, 'x')",
+        "reduce(max, values, '')",
+        "reduce(operator.add, [[v] for v in values], values[:1])",
+        "reduce(lambda a, b: [a, b], values, None)",
+        "reduce(operator.add, values, initial='x')",
+        "reduce(operator.mul, [len(v) for v in values], 1)",
+        "reduce(lambda a, b: a * b, map(len, values), 1)",
+        "[reduce(lambda a, b: b + a, v, '') for v in values]",
+        "total([len(v) for v in values])",
+        "reduce(joined, values)",
+    ],
+)
+def test_reduce_gives_the_result_of_python(expression):
+    flow = flow_of(expression)
+    for values in ([], ["a"], ["a", "bcd", "ef"]):
+        same_as_python(flow, values)
+
+
+def test_the_naive_clocks_give_the_time_in_utc():
+    flow = flow_of("[str(datetime.utcnow()), str(datetime.utcfromtimestamp(len(values) + 0.5))]")
+    cluster = Cluster(flow, now=datetime(2027, 1, 8, 9, tzinfo=UTC))
+    now, converted = cluster.start(flow, ["a"]).result
+    assert datetime.fromisoformat(now) == cluster.now.replace(tzinfo=None)
+    assert converted == "1970-01-01 00:00:01.500000"
+
+
+@pytest.mark.parametrize(
+    ("expression", "problem"),
+    [
+        ("datetime.utcnow().timestamp()", "no local time zone"),
+        ("datetime.utcfromtimestamp(len(values)).astimezone(UTC)", "no local time zone"),
+        ("os.path.basename(folder())", "can only pass a Path on"),
+        ("os.path.join(folder(), 'b')", "can only pass a Path on"),
+        ("os.path.join('b', folder())", "can only pass a Path on"),
+    ],
+)
+def test_a_call_that_would_fail_in_the_run_is_refused(expression, problem):
+    with pytest.raises(WorkflowSyntaxError, match=problem):
+        flow_of(expression).compile()
