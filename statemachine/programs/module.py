@@ -56,7 +56,7 @@ class Module:
 
     def __init__(self, document: Any, active: int) -> None:
         stated, document = language.split(document, active)
-        classes = link_classes(expect(dict, document, "the module").get("classes", {}))
+        classes = link_classes(expect(dict, document, "the module").get("classes", {}), stated)
         codec = Codec(classes, _call_default_factory)
         entries = expect(dict, document.get("functions", {}), "the functions")
         variables = expect(dict, document.get("variables", {}), "the variables")

@@ -639,6 +639,8 @@ COMPUTATION_QUEUE: Final = Change(9)
 """Every long computation runs in slices, from a queue of its own. That includes the retracing of one step."""
 COMMON_LIBRARY: Final = Change(9)
 """This language version has the finite functions of `itertools`, `copy.replace`, digests and encodings of bytes."""
+PLAIN_CLASSES: Final = Change(9)
+"""In this language version, a record can be an instance of a plain class, whose fields are unset until assigned."""
 LOST_RESULTS: Final = Change(9)
 """In this language version, a result that cannot be sent holds the code that reads it, and other code continues."""
 ABSENT_STARTERS: Final = Change(9)

@@ -24,7 +24,7 @@ from konik.statemachine.programs.codec.wire_type import (
 from konik.statemachine.programs.errors import Raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values.classes import RecordClass
+from konik.statemachine.programs.values.classes import PLAIN, RecordClass
 from konik.statemachine.programs.values.kinds import Record
 
 CLASS_KEY: Final = "$class"
@@ -244,6 +244,8 @@ class RecordType(WireType):
 
     @override
     def dump(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
+        if self.cls.library == PLAIN:
+            raise unsupported(f"sending a {self.name} object")
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
             return kept
         meter.spend(CONTAINER_COST + 6 * len(self.format.fields))

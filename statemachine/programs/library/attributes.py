@@ -97,13 +97,14 @@ def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
         is_listed = False
     if type(value) in (Dict, List) and name != "fromkeys" and version.MISSING_MEMBERS.is_in(runtime.language):
         is_listed = True  # The tables have all their other members.
-    if not name.startswith("__") and (value is None or (not has_own_class and is_listed)):
+    is_unassigned = type(value) is Record and name in value.fields and not value.has(name)
+    if not name.startswith("__") and (value is None or is_unassigned or (not has_own_class and is_listed)):
         return raised("AttributeError", f"'{type_name(value)}' object has no attribute '{name}'")
     return unsupported(f"{type_name(value)}.{name}")
 
 
 def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
-    if type(value) is Record and name in value.fields:
+    if type(value) is Record and value.has(name):
         return value.get(name)
     runtime.spend(4)
     members.require_known(value, f".{name}")
@@ -136,7 +137,7 @@ def _has_own(runtime: Runtime, value: Value, name: str, /) -> bool:
     members.require_known(value, "hasattr()")
     if type(value) is Error:
         return exception_attributes.has(runtime, value, name)
-    if type(value) is Record and name in value.fields:
+    if type(value) is Record and value.has(name):
         return True
     if type(value) is Record:
         value.refuse_extra()

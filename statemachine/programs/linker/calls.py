@@ -20,7 +20,14 @@ from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import find_member
 from konik.statemachine.programs.operations.text import to_repr
 from konik.statemachine.programs.runtime import Code, Frame, Lambda, LambdaCode
-from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
+from konik.statemachine.programs.values.classes import (
+    PLAIN,
+    EnumClass,
+    EnumMember,
+    ExceptionClass,
+    RecordClass,
+    UserClass,
+)
 from konik.statemachine.programs.values.kinds import BuiltInClass, Record
 from konik.statemachine.programs.values.mappings import GAP, Dict
 
@@ -152,6 +159,10 @@ def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
     field_nodes, unset = _unset_fields(linking, field_nodes)
     cls, fields = linking.user_class(RecordClass, class_id), _keywords(linking, field_nodes)
     given, declared = field_nodes.keys(), cls.fields.keys()
+    if cls.library == PLAIN:
+        if given:
+            raise InvalidProgram(f"a new {cls.name} must be given no fields")
+        return lambda frame: Record(frame.runtime, cls, dict.fromkeys(cls.fields), unset=frozenset(cls.fields))
     if not (given <= declared if cls.library == "pydantic" else given == declared):
         raise InvalidProgram(f"a new {cls.name} must be given exactly its fields")
     codec = linking.definitions.codec

@@ -335,7 +335,7 @@ def _attribute(linking: Linking, source: Node, node: Node) -> Code:
                 if may_stay_closed and (field := packed.scalar(name)) is not NOT_PLAIN:
                     return field
                 packed.open(value)  # Reading `fields` would do that too, by way of an exception.
-            if name in (fields := value.fields):
+            if name in (fields := value.fields) and (not value.unset or value.has(name)):
                 field = fields[name]
                 return field.load() if type(field) is Reference else field
         frame.runtime.fuel -= discount

@@ -5,6 +5,7 @@ from typing import Any, Final, TypeAlias
 
 from konik.api.programs import enum_tags
 from konik.api.programs.special_methods import UNRELATED_TO_ITEMS
+from konik.statemachine import version
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported
 from konik.statemachine.programs.objects import Value
@@ -12,6 +13,8 @@ from konik.statemachine.programs.objects import Value
 FIELDS_MAX: Final = 500
 ANCESTORS_MAX: Final = 32
 LIBRARIES: Final = ("dataclass", "pydantic", "attrs", "msgspec", "namedtuple")
+PLAIN: Final = "plain"
+"""Stands for the library of a class that has none. Its instances cannot be sent."""
 
 _HOOKS: Final = {
     "guarded": "__setattr__",
@@ -143,11 +146,13 @@ def _value_text(value: Value) -> str:
     return str(int(value) if type(value) is bool or (type(value) is float and value.is_integer()) else value)
 
 
-def link_classes(table: Any) -> Classes:
-    return {expect_name(key): _link_class(key, entry) for key, entry in expect(dict, table, "classes").items()}
+def link_classes(table: Any, language: int = version.KNOWN) -> Classes:
+    libraries = (*LIBRARIES, PLAIN) if version.PLAIN_CLASSES.is_in(language) else LIBRARIES
+    entries = expect(dict, table, "classes")
+    return {expect_name(key): _link_class(key, entry, libraries) for key, entry in entries.items()}
 
 
-def _link_class(class_id: str, entry: Any) -> UserClass:
+def _link_class(class_id: str, entry: Any, libraries: tuple[str, ...]) -> UserClass:
     kind = expect(dict, entry, f"class {class_id}").get("kind")
     common = (
         class_id,
@@ -159,8 +164,8 @@ def _link_class(class_id: str, entry: Any) -> UserClass:
         entry,
     )
     if kind == "record":
-        if entry.get("library") not in LIBRARIES:
-            raise InvalidProgram(f"the library of class {class_id} must be one of {', '.join(LIBRARIES)}")
+        if entry.get("library") not in libraries:
+            raise InvalidProgram(f"the library of class {class_id} must be one of {', '.join(libraries)}")
         options = option(entry, "frozen", False), option(entry, "eq", True), option(entry, "order", False)
         return RecordClass(*common, entry["library"], *options, _fields(class_id, entry.get("fields")))
     if kind == "enum":

@@ -27,7 +27,7 @@ from konik.statemachine.programs.meter import (
     Meter,
 )
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
-from konik.statemachine.programs.values.classes import EnumClass, EnumMember, RecordClass, UserClass
+from konik.statemachine.programs.values.classes import PLAIN, EnumClass, EnumMember, RecordClass, UserClass
 from konik.statemachine.programs.values.packed import Packable
 from konik.statemachine.programs.values.pages import PagedList
 
@@ -199,12 +199,16 @@ class Record(Packable):
         self.extra = extra
         """The JSON text of fields that the class does not know, for the codec. Read it with `loaded`."""
         self.unset = unset
-        """The fields that are not in pydantic's `model_fields_set`."""
+        """The fields that are not in pydantic's `model_fields_set`, or that a plain class has not yet assigned."""
 
     def mark_unset(self, names: Iterable[str], meter: Meter) -> None:
         is_model = self.cls.library == "pydantic" and not self.cls.entry.get("root")
-        if is_model and version.UNSET_FIELDS.is_in(meter.language):
+        if self.cls.library == PLAIN or (is_model and version.UNSET_FIELDS.is_in(meter.language)):
             self.unset = self.unset.union(names)
+
+    def has(self, name: str) -> bool:
+        """Whether the instance itself has this attribute."""
+        return name in self.fields and not (name in self.unset and self.cls.library == PLAIN)
 
     @override
     def content(self) -> dict[str, Value]:
