@@ -230,7 +230,7 @@ def reason_for(path):
 
 @pytest.mark.parametrize("path", PURE.split())
 def test_a_pure_function_of_the_standard_library_is_not_said_to_do_anything_else(path):
-    assert reason_for(path).startswith(("is not supported in a workflow", "is neither a dataclass"))
+    assert reason_for(path).startswith(("is not supported in a workflow", "builds an object that a workflow cannot"))
 
 
 @pytest.mark.parametrize(

@@ -213,6 +213,18 @@ def differences(kind: type) -> list[Difference]:
     return [each for each in found if each.operations]
 
 
+def plain_differences(kind: type) -> Iterator[Difference]:
+    """Like `differences`, for a plain class."""
+    members = dict(own_members(kind))
+    for name, operations in SPECIAL_METHODS.items():
+        if name in members and operations & COPYING:
+            yield Difference(COPYING, f"the {name} of {kind.__name__}")
+    if not inspect.isfunction(members.get("__repr__")):
+        yield Difference(Operation.TEXT, "the default __repr__, which shows an address in memory")
+    if kind.__hash__ is None:
+        yield Difference(Operation.HASH, f"the __hash__ of {kind.__name__}")
+
+
 def config_of(kind: Any) -> Mapping[str, Any]:
     """The settings of a pydantic model or dataclass."""
     return kind.model_config if library_of(kind) == "pydantic" else getattr(kind, "__pydantic_config__", {})

@@ -28,6 +28,10 @@ _REMOVING: Final = frozenset(
 )
 _DUMPS: Final = ("dataclasses.asdict", "dataclasses.astuple", "attrs.asdict", "attrs.astuple")
 _CONSTRUCTING: Final = (tree.New, tree.NewModel, tree.Restore, tree.Validate, tree.MemberByName, tree.MemberByValue)
+_CANNOT_TRAVEL: Final = (
+    "cannot leave the workflow, because its class declares no fields. Send its attributes, or make the class a "
+    "@dataclass without its own __init__"
+)
 _NAIVE_IN: Final = ("pydantic", "msgspec")
 """The libraries whose classes can send a datetime without a time zone."""
 
@@ -163,6 +167,8 @@ class _SentValues:
     def __init__(self, values: Values, to: Translator) -> None:
         self._values = values
         self._masking = to.masking
+        self._plain_losses = {lost_class(kind): kind for kind in to.module.plain_classes}
+        """No declared type helps a plain class, so its loss gets other advice."""
         self._edited = self._changed(to, with_initial=True)
         """The variables whose objects may have lost a part."""
         self._reassigned = self._changed(to, with_initial=False)
@@ -188,7 +194,11 @@ class _SentValues:
 
     def problems(self, code: walker.Code, wanted: Type, needs_classes: bool, needs_zones: bool) -> Iterator[str]:
         found = self._problems(code, wanted, set())
-        return (problem for problem in found if (needs_zones if problem == ir.NO_TIME_ZONE else needs_classes))
+        for problem in found:
+            if problem in self._plain_losses:
+                yield f"a {self._plain_losses[problem].__name__} {_CANNOT_TRAVEL}"
+            elif needs_zones if problem == ir.NO_TIME_ZONE else needs_classes:
+                yield problem
 
     def _problems(self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]]) -> Iterator[str]:
         """`wanted` is the declared type. Among the scalars, only `Any` and `datetime` refuse a value."""
@@ -204,6 +214,8 @@ class _SentValues:
         key, item = parts_of(wanted)
         for origin in origins:
             annotation = self._values.type_of(origin)
+            if (kind := class_of(annotation)) in self._plain_losses.values() and self._has_one_type(origin):
+                yield lost_class(kind)
             losses = list(_losses_of_type(class_of(annotation) if is_edited else annotation, wanted))
             if losses and self._is_type_certain(origin):
                 yield from losses
@@ -217,6 +229,10 @@ class _SentValues:
             for part, declared in parts:
                 found = self._problems(part, declared, seen)
                 yield from (problem for problem in found if problem != ir.NO_TIME_ZONE or not allows_naive)
+
+    def _has_one_type(self, code: walker.Code) -> bool:
+        """Assigning to the attributes of an object does not change its class."""
+        return not _has_several_types(code) if isinstance(code, ir.Variable) else isinstance(code, tree.New)
 
     def _is_type_certain(self, code: walker.Code) -> bool:
         """The compiler infers types as hints, which some of the code that a value comes from can make wrong."""

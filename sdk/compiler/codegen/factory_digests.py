@@ -38,7 +38,7 @@ def factory_digests(module: Module) -> dict[str, dict[str, str]]:
     """
     factories: dict[str, object] = {}
     for cls, id in module.class_ids.items():
-        if cls in module.without_defaults:
+        if cls in module.without_defaults or cls in module.plain_classes:
             continue
         for entry in module.classes.get(id, {}).get("fields", ()):
             field = record_of(cls).fields[entry["name"]]

@@ -5,7 +5,7 @@ import inspect
 import json
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
@@ -77,6 +77,12 @@ class Module:
         """By their names, the type of the functions of one table."""
         self.initializers: dict[object, type] = {}
         """The exception class of each `__init__` that the workflow runs."""
+        self.plain_classes: set[type] = set()
+        """The classes of the table that no record library has made."""
+        self.built_classes: set[type] = set()
+        """Those of them that the workflow builds. The others have no instances, and need no members."""
+        self.attribute_types = defaultdict[tuple[type, str], list[Annotation]](list)
+        """The types of the values that the code assigns to each attribute of a plain class."""
         self.read_parts: dict[int, set[Hashable]] = {}
         """By the `id` of an object of the user's module, the keys, indexes or fields that the programs have of it.
 
@@ -101,6 +107,16 @@ class Module:
             except TaskSignatureError, UnreadableAnnotation:
                 del self.class_ids[kind]
                 raise
+        return self.class_ids[kind]
+
+    def add_plain_class(self, kind: type, bases: Sequence[type]) -> str:
+        """Adds a plain class and its ancestors to the class table, as yet without fields."""
+        if kind not in self.class_ids:
+            ids = [self.add_plain_class(base, [each for each in base.__mro__[1:] if each in bases]) for base in bases]
+            self.class_ids[kind] = id = unique(kind.__name__, self.class_ids.values())
+            options = {"library": "plain", "frozen": False, "eq": False, "order": False}
+            self.classes[id] = {"name": kind.__name__, "bases": ids, "kind": "record", **options, "fields": []}
+            self.plain_classes.add(kind)
         return self.class_ids[kind]
 
     def entry(self, kind: type) -> dict[str, Any]:

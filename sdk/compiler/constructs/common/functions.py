@@ -26,7 +26,7 @@ from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, hints_of, is_logger
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, hints_of, is_logger
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language.working_days import Calendar
 from konik.sdk.source_files import Definition
@@ -36,13 +36,17 @@ _Hints = Mapping[str, Annotation]
 
 def is_users(function: FunctionType, to: Translator) -> bool:
     """Whether the function is the user's own code or the SDK's workflow code, and not Python's or a library's."""
-    if str(function.__module__).startswith((Calendar.__module__, library.__name__)):
+    return is_users_code(str(function.__module__), function.__code__.co_filename, to)
+
+
+def is_users_code(module: str, file: str, to: Translator) -> bool:
+    if module.startswith((Calendar.__module__, library.__name__)):
         return True
-    package = str(function.__module__).partition(".")[0]
+    package = module.partition(".")[0]
     # The workflow's own package may be installed among the libraries too.
     if package == str(to.context.scope.source.function.__module__).partition(".")[0]:
         return True
-    is_installed = function.__code__.co_filename.startswith(tuple(map(sysconfig.get_path, ("purelib", "platlib"))))
+    is_installed = file.startswith(tuple(map(sysconfig.get_path, ("purelib", "platlib"))))
     return package not in (*sys.stdlib_module_names, "konik") and not is_installed
 
 
@@ -88,7 +92,9 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
     # Only an inlined function knows which of its parameters stand for refused code.
     has_unknown = any(isinstance(each, Computed) and to.omissions.is_unknown(each.code) for each in bound.values())
     has_logger = any(is_logger(type_of(each)) for each in bound.values())
-    id = None if has_closure or has_logger or (has_unknown and to.context.thread) else function_id(source, static, to)
+    is_inlined = has_closure or has_logger or (has_unknown and to.context.thread)
+    types = {name: type_of(each) for name, each in bound.items() if name not in static}
+    id = None if is_inlined else function_id(source, static, types, to)
     if id is None:
         return _inline(source, bound, hints, node, to)
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
@@ -128,23 +134,27 @@ def _default_target(statement: ast.stmt, name: str) -> ast.expr | None:
             return None
 
 
-def function_id(source: Source, static: Mapping[str, Known], to: Translator) -> str | None:
-    """Adds a step-free function to the module, specialised for its compile-time arguments. None if it has steps."""
-    key = (source.function, *((name, id(each.value)) for name, each in static.items()))
+def function_id(source: Source, static: Mapping[str, Known], types: _Hints, to: Translator) -> str | None:
+    """Adds a step-free function to the module, specialised for its compile-time arguments. None if it has steps.
+
+    It is also specialised for the plain classes among the `types` of its arguments, whose methods may have steps.
+    """
+    plain = {name: kind for name, each in types.items() if (kind := class_of(each)) in to.module.plain_classes}
+    key = (source.function, *((name, id(each.value)) for name, each in static.items()), *plain.items())
     if key not in to.module.function_ids:
         try:
-            to.module.function_ids[key] = _add_function(source, static, to), static
+            to.module.function_ids[key] = _add_function(source, static, plain, to), static
         except NeedsInlining:
             to.module.function_ids[key] = None, static
     return to.module.function_ids[key][0]
 
 
-def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -> str:
+def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to: Translator) -> str:
     scope, hints = new_scope(source, source.tree, None, None), hints_of(source.function)
     scope.names.update(static)
     parameters = {name: scope.variable(name) for name in parameters_of(source.tree) if name not in static}
     for name, variable in parameters.items():
-        variable.type = hints.get(name)
+        variable.type = hints.get(name, types.get(name))
         variable.assigned_types.append(variable.type)
     body: ir.Block = []
     outer, accesses = to.context, len(to.accesses)

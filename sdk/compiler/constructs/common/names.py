@@ -85,7 +85,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     if name == "answers" and to.definitions.votes and class_of(owner.type) in NotInTime.__mro__:
         return Computed(tree.Attribute(to.code(owner, node), name), common(to.definitions.votes))
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
-    code, annotation = tree.Attribute(to.code(owner, node), name), _attribute_type(class_of(owner.type), name)
+    code, annotation = tree.Attribute(to.code(owner, node), name), _attribute_type(class_of(owner.type), name, to)
     if class_of(owner.type) in (Answer, CommentedAnswer) and name == "value":
         annotation = next(iter(get_args(unwrapped(owner.type))), None)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
@@ -111,7 +111,7 @@ def _varies(owner: object, name: str) -> bool:
     return is_changing or not _CLOCKS.isdisjoint(names_in(member.fget.__code__))
 
 
-def _attribute_type(kind: type[object] | None, name: str) -> Annotation:
+def _attribute_type(kind: type[object] | None, name: str, to: Translator) -> Annotation:
     if kind is None:
         return None
     if issubclass(kind, Failure) and name == "content":
@@ -119,7 +119,13 @@ def _attribute_type(kind: type[object] | None, name: str) -> Annotation:
     if is_record(kind) and name in record_of(kind).fields:
         return record_of(kind).fields[name].type
     member = inspect.getattr_static(kind, name, None)
-    return hints_of(member.fget).get("return") if isinstance(member, property) else None
+    if isinstance(member, property):
+        return hints_of(member.fget).get("return")
+    if kind not in to.module.plain_classes:
+        return None
+    # An attribute can change in code that is translated later. A call of a plain class's method checks the class.
+    assigned = common(to.module.attribute_types[kind, name])
+    return hints_of(kind).get(name, assigned if class_of(assigned) in to.module.plain_classes else None)
 
 
 _MASKS: Final = frozenset({"Masked", "Secret", "SecretStr", "SecretBytes", "masked"})
@@ -214,7 +220,10 @@ def target(
         case ast.Starred():
             return tree.StarTarget(target(node.value, given, list, to))
         case ast.Attribute():
-            return part_target(node, expression(node.value, to), None, given, to)
+            owner = expression(node.value, to)
+            if (kind := class_of(type_of(owner))) in to.module.plain_classes:
+                to.module.attribute_types[kind, node.attr].append(annotation)
+            return part_target(node, owner, None, given, to)
         case ast.Subscript():
             return part_target(node, *subscript(node, to), given, to)
         case _:
@@ -252,12 +261,13 @@ def part_target(
             raise to.refuse(node, f"{kind.__name__} validates assignments, which a workflow cannot. Assign in a @task")
         copier = "model_copy(update=…)" if library_of(kind) == "pydantic" else "dataclasses.replace()"
         raise to.refuse(node, f"{kind.__name__} is frozen. Make a changed copy with {copier}")
-    if is_record(kind) and isinstance(inspect.getattr_static(kind, node.attr, None), property):
+    is_users_class = is_record(kind) or kind in to.module.plain_classes
+    if is_users_class and isinstance(inspect.getattr_static(kind, node.attr, None), property):
         raise to.refuse(node, "property setters are not supported. Call a method, or assign to the field")
     to.members.append(MemberUse(node.attr, owner.type, None, node, to.context.scope.source))
     to.mutate(owner.code, given, node, node.attr)
     if is_record(kind):
-        to.hide(given, _attribute_type(kind, node.attr), node, f"{kind.__name__}.{node.attr}")
+        to.hide(given, _attribute_type(kind, node.attr, to), node, f"{kind.__name__}.{node.attr}")
     to.use(Operation.ASSIGNMENT, node, owner.type)
     return tree.Attribute(owner.code, node.attr)
 

@@ -28,7 +28,8 @@ _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that
 _IO_LIBRARY = "is part of a library that does I/O, which a workflow cannot do. Move it into a @task"
 _NOT_BUILT_IN = "is not supported in a workflow. Move it into a @task, and call that task here"
 _NOT_DATA = (
-    "is neither a dataclass, a model nor an enum, so a run cannot store it. Use it in a @task, or make it a @dataclass"
+    "builds an object that a workflow cannot, because its class belongs to a library, extends one that does, or has a "
+    "converter. Move the code that uses it into a @task"
 )
 _PATTERN = (
     "uses a regular expression, whose running time a workflow cannot limit. Use string methods, or move it into a @task"

@@ -22,6 +22,10 @@ def has_unknown_keys(node: ast.Call, to: Translator) -> bool:
     return any(each.arg is None and keywords_in(each.value, to) is None for each in node.keywords)
 
 
+def is_unpacking(node: ast.Call, to: Translator) -> bool:
+    return any(isinstance(each, ast.Starred) for each in node.args) or has_unknown_keys(node, to)
+
+
 def late_star(node: ast.Call) -> ast.Starred | None:
     """The `*xs` of `f(*xs, c=xs.pop())`. CPython unpacks an only positional argument after it has the keywords."""
     match node.args:
@@ -38,8 +42,7 @@ def keyword_values(node: ast.Call) -> list[ast.expr]:
 
 def arguments_for(signature: Signature, node: ast.Call, to: Translator) -> Arguments:
     """Like `arguments_of`. If the call unpacks a value, the run raises TypeError where Python would."""
-    is_unpacking = any(isinstance(each, ast.Starred) for each in node.args) or has_unknown_keys(node, to)
-    if not is_unpacking or any(each.kind not in _PLAIN for each in signature.parameters.values()):
+    if not is_unpacking(node, to) or any(each.kind not in _PLAIN for each in signature.parameters.values()):
         return arguments_of(node, to)
     given, keywords = _by_name(signature, node, to), dict[str, Operand]()
     for name, parameter in signature.parameters.items():

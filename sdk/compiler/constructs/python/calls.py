@@ -23,7 +23,7 @@ from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_g
 from konik.sdk.compiler.constructs.common import functions, names, stand_ins, tables
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.refusals import refusal_of
-from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for
+from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for, is_unpacking
 from konik.sdk.compiler.constructs.python import (
     built_ins,
     classes,
@@ -31,6 +31,7 @@ from konik.sdk.compiler.constructs.python import (
     initializers,
     logs,
     members,
+    plain_classes,
     records,
     reflection,
     reveals,
@@ -55,7 +56,7 @@ from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, class_of, hints_of, is_exception_class, item_of
+from konik.sdk.compiler.types import IMMUTABLE, class_of, common, hints_of, is_exception_class, item_of
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import primitives, votes
 from konik.sdk.language.limits import Limit
@@ -76,6 +77,8 @@ _CONSTANT_CLASSES = (
     operator.attrgetter,
 )
 """Calls of these with known arguments are evaluated at compile time."""
+
+_METHODS = (types.FunctionType, staticmethod, classmethod)
 
 _ANNOTATE = "Annotate its variable: `order: Order = …`"
 
@@ -98,6 +101,8 @@ def _(node: ast.Await, to: Translator) -> Operand:
 def _(node: ast.Call, to: Translator) -> Operand:
     if (initialized := initializers.base_call(node, to)) is not None:
         return initialized
+    if (inherited := plain_classes.inherited_method(node, to)) is not None:
+        return _call_with_instance(*inherited, node, to)
     # `_call_member` decides for a method, because reading a library's attribute can have effects.
     is_member = isinstance(node.func, ast.Attribute)
     if _is_stored(node, to) and not is_member and bound_calls.is_async(bound_calls.named_function(node.func, to)):
@@ -111,6 +116,20 @@ def _(node: ast.Call, to: Translator) -> Operand:
         case _:
             called = expression(node.func, to)
             return _await_result(called, node, to) or _call_operand(called, node, to)
+
+
+def _call_with_instance(instance: Operand, method: Any, node: ast.Call, to: Translator) -> Operand:
+    _check_await(method, node, to)
+    if method is object.__init__:
+        _exactly(0, node, to)
+        return Known(None)
+    if is_unpacking(node, to):
+        saved = to.save(instance)
+        arguments = arguments_for(signature_of(types.MethodType(method, object())), node, to)
+        arguments.positional.insert(0, saved)
+    else:
+        arguments = arguments_of(node, to, before=[instance])
+    return functions.call_function(method, arguments, node, to)
 
 
 def _await_result(operand: Operand, node: ast.Call, to: Translator) -> Operand | None:
@@ -306,6 +325,8 @@ def _instantiate(kind: Any, node: ast.Call, to: Translator) -> Operand:
         return unpacked_keywords.construct(kind, node, to)
     if is_record(kind):
         return records.construct(kind, arguments_of(node, to), node, to)
+    if plain_classes.is_plain(kind, to):
+        return plain_classes.construct(kind, arguments_for(signature_of(kind), node, to), node, to)
     if (name := built_ins.name_of(kind)) is not None:  # `list[int]()`
         return built_ins.call_built_in(name, kind, node, to)
     raise to.refuse(node, refusal_of(kind, ast.unparse(node.func)))
@@ -316,13 +337,17 @@ def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operan
     if isinstance(owner, Known):
         secret_constants.check_attribute(owner.value, name, node, to)
     kind = class_of(type_of(owner))
-    member = dict(own_members(kind)).get(name) if classes.is_users_class(kind) else None
+    has_methods = classes.is_users_class(kind) or (isinstance(owner, Computed) and plain_classes.is_plain(kind, to))
+    member = dict(own_members(kind)).get(name) if has_methods else None
     if _is_stored(node, to) and bound_calls.is_async(member):
         receiver = stand_ins.stand_in(owner, typing.cast(ast.Attribute, node.func).value)
         return awaitables.coroutine(bound_calls.calling(ast.Attribute(receiver, name, ast.Load()), node), to)
     if isinstance(owner, Computed):
         awaitables.refuse_method(owner, name, node, to)
         semaphores.refuse_method(owner, name, node, to)
+    if isinstance(owner, Computed) and isinstance(member, _METHODS) and plain_classes.is_plain(kind, to):
+        if _needs_known_method(kind, name, node, to):
+            return _plain_method(owner, kind, node, to)
     if isinstance(member, types.FunctionType):
         return _users_method(owner, member, node, to)
     if node is to.context.awaited:
@@ -361,13 +386,62 @@ def _users_method(owner: Operand, method: types.FunctionType, node: ast.Call, to
 def _inlined_method(owner: Computed, method: types.FunctionType, node: ast.Call, to: Translator) -> Operand:
     to.require_thread()
     kind, instance = class_of(owner.type), to.save(owner)
+    code = to.code(instance, node)
+    mismatch = _wrong_class(code, kind, node, to)
+    to.emit(ir.If(tree.UnaryOp("not", classes.is_instance(code, [kind], node, to).code), mismatch))
+    return functions.call_function(method, arguments_of(node, to, before=[instance]), node, to)
+
+
+def _wrong_class(instance: tree.Expression, kind: type, node: ast.Call, to: Translator) -> ir.Block:
+    """Raises the error for an instance whose class the inlined method was not compiled for."""
     message = f"{ast.unparse(node.func)}() was compiled for {kind.__name__}, and the value has another class"
     error = exceptions.construct(TypeError, Arguments([Known(message)], {}), node, to).code
-    code, name = to.code(instance, node), typing.cast(ast.Attribute, node.func).attr
-    missing_on_none = ir.If(tree.Compare("is", code, None), [tree.Do(tree.RequireMethod(code, name))])
-    is_expected = classes.is_instance(code, [kind], node, to).code
-    to.emit(ir.If(tree.UnaryOp("not", is_expected), [missing_on_none, tree.RaiseError(error)]))
-    return functions.call_function(method, arguments_of(node, to, before=[instance]), node, to)
+    missing = tree.Do(tree.RequireMethod(instance, typing.cast(ast.Attribute, node.func).attr))
+    return [ir.If(tree.Compare("is", instance, None), [missing]), tree.RaiseError(error)]
+
+
+def _needs_known_method(kind: type, name: str, node: ast.Call, to: Translator) -> bool:
+    """Whether the run cannot look up the method of a plain class, as for one that has steps in some subclass."""
+    if is_unpacking(node, to):
+        return True
+    try:
+        for candidate in plain_classes.candidates(kind, to):
+            member = inspect.getattr_static(candidate, name)
+            if isinstance(member, _METHODS):
+                functions.source_at(getattr(member, "__func__", member), node, to)
+                members.method_id(candidate, member, to)
+    except WorkflowSyntaxError:
+        raise
+    except WorkflowError:
+        return True
+    return False
+
+
+def _plain_method(owner: Computed, kind: type, node: ast.Call, to: Translator) -> Operand:
+    """Translates the call once for each class that the value can have. Only one of them evaluates the arguments."""
+    to.require_thread()
+    instance, name = to.code(to.save(owner), node), typing.cast(ast.Attribute, node.func).attr
+
+    def call_for(candidate: type) -> Operand:
+        method = inspect.getattr_static(candidate, name)
+        if not isinstance(method, types.FunctionType):
+            return _call(getattr(candidate, name), node, to)
+        return _call_with_instance(Computed(instance, candidate), method, node, to)
+
+    def has_class(candidate: type) -> tree.Expression:
+        return tree.Compare("is", ir.call("type", instance), classes.class_code(Known(candidate), node, to))
+
+    candidates, otherwise = plain_classes.candidates(kind, to), _wrong_class(instance, kind, node, to)
+    if len(candidates) == 1:
+        to.emit(ir.If(tree.UnaryOp("not", has_class(candidates[0])), otherwise))
+        return call_for(candidates[0])
+    branches = {candidate: to.conditional(partial(call_for, candidate), node) for candidate in candidates}
+    result = to.temporary(common(found.type for _, found in branches.values()))
+    for candidate, (steps, found) in reversed(branches.items()):
+        block = [*steps, tree.Assign(to.bind(result, found.code), found.code)]
+        otherwise = [ir.If(has_class(candidate), block, otherwise)]
+    to.emit(*otherwise)
+    return Computed(result, result.type)
 
 
 def _is_overridden(kind: type, name: str) -> bool:

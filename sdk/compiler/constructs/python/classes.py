@@ -10,6 +10,7 @@ from functools import cache
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
+from konik.sdk.compiler.constructs.python import plain_classes
 from konik.sdk.compiler.ir import call
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand
 from konik.sdk.compiler.translation.translator import Translator
@@ -45,6 +46,8 @@ def class_code(operand: Operand, node: ast.AST, to: Translator) -> tree.Expressi
     if isinstance(operand, Known) and isinstance(kind := operand.value, type):
         if is_users_class(kind) or issubclass(kind, BaseException):
             return tree.ClassObject(to.class_id(kind, node))
+        if plain_classes.is_plain(kind, to):
+            return tree.ClassObject(plain_classes.class_id(kind, to))
         if kind in _SAMPLES:
             return call("type", _SAMPLES[kind])
     return to.code(operand, node)
@@ -74,6 +77,9 @@ def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
     if is_users_class(kind) and is_own_class(kind):  # The class table lists no library's class as a base.
         refuse_metaclass(kind, "__instancecheck__", node, to)
         return to.class_id(kind, node)
+    if plain_classes.is_plain(kind, to) and plain_classes.has_only_plain_instances(kind, to):
+        refuse_metaclass(kind, "__instancecheck__", node, to)
+        return plain_classes.class_id(kind, to)
     if kind not in built_in_classes():
         raise to.refuse(node, f"a workflow cannot test for {kind.__name__}. Name the concrete classes")
     return built_in_classes()[kind]

@@ -17,7 +17,7 @@ from konik.api.programs import tree
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.checks.class_options import FURTHER_OPERATORS, OPERATORS
 from konik.sdk.compiler.constructs.common.functions import function_id, is_users
-from konik.sdk.compiler.constructs.python import initializers, reflection, sequences
+from konik.sdk.compiler.constructs.python import initializers, plain_classes, reflection, sequences
 from konik.sdk.compiler.constructs.python.options import Options, add_default, is_assigned_by
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import parameters_of, signature_of, source_of
@@ -52,6 +52,7 @@ def resolve(to: Translator) -> None:
     while options.implement():
         _add_members(done, _add_if_possible, to)
     options.check()
+    plain_classes.add_fields(to)
     reflection.define_functions(to)
     sequences.admit_deques(to)
 
@@ -62,7 +63,7 @@ def _add_members(done: set[tuple[type, str | None]], add: _Adder, to: Translator
         (kind, name)
         for kind in to.module.class_ids
         for name in (None, *dict.fromkeys(each.name for each in to.members))
-        if (kind, name) not in done
+        if (kind, name) not in done and (kind not in to.module.plain_classes or kind in to.module.built_classes)
     ]:
         for kind, name in pending:
             done.add((kind, name))
@@ -71,7 +72,7 @@ def _add_members(done: set[tuple[type, str | None]], add: _Adder, to: Translator
             elif name is None:
                 _add_special_methods(kind, to)
                 _add_factories(kind, to)
-            elif name not in _data_names(kind) and name in dict(own_members(kind)):
+            elif name in dict(own_members(kind)) and not _is_data(kind, name):
                 add(kind, name, to)
 
 
@@ -128,8 +129,13 @@ def visible_failures(to: Translator) -> list[type]:
     return sorted(found, key=lambda each: (each.__name__, each.__module__))
 
 
-def _data_names(kind: type) -> Any:
-    return kind.__members__ if isinstance(kind, enum.EnumType) else record_of(kind).fields
+def _is_data(kind: type, name: str) -> bool:
+    """Whether the name is a member of an enum, a field of a record, or a slot of a plain class."""
+    if isinstance(kind, enum.EnumType):
+        return name in kind.__members__
+    if is_record(kind):
+        return name in record_of(kind).fields
+    return inspect.ismemberdescriptor(inspect.getattr_static(kind, name))
 
 
 def _add_special_methods(kind: type, to: Translator) -> None:
@@ -241,7 +247,8 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
         raise WorkflowError(f"{function.__qualname__} is async, or takes * or **. Make it a plain helper function")
     static = {parameters_of(source.tree)[0]: Known(kind)} if isinstance(member, classmethod) else {}
     to.definitions.sources.append(source)
-    id = function_id(source, static, to)
+    types = dict.fromkeys(parameters_of(source.tree)[:1], kind) if member is function else {}
+    id = function_id(source, static, types, to)
     if id is None:
         raise WorkflowError(
             f"{function.__qualname__} calls a task or waits, so the compiler must know the object's class. Annotate "
@@ -267,6 +274,10 @@ def _check(use: MemberUse, to: Translator) -> None:
     if any(_has_member(kind, use, to) for kind in to.module.class_ids):
         return
     owner = class_of(use.owner)
+    for kind in (kind for kind in to.module.class_ids if is_record(kind) and _may_be(use, kind)):
+        if use.keywords is None and is_assigned_by(kind, use.name) and not hasattr(kind, use.name):
+            problem = f"{kind.__name__} has no attribute {use.name!r} among its fields, and a run stores only those"
+            raise use.source.error(use.node, f"{problem}. Declare it in the class, with an annotation and a default")
     if use.keywords is None:
         # The evaluator's attributes, such as `year`, do not excuse a misspelt field of a record.
         if use.name in catalog.ATTRIBUTES and not (is_record(owner) and not hasattr(owner, use.name)):
@@ -282,6 +293,11 @@ def _check(use: MemberUse, to: Translator) -> None:
         names = [*record_of(owner).fields, *dict(own_members(owner))]
         public = ", ".join(dict.fromkeys(each for each in names if not each.startswith("_"))) or "none"
         raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}. It has {public}")
+    if owner is not None and owner in to.module.plain_classes and not hasattr(owner, use.name):
+        problem = f"{owner.__name__} has no attribute {use.name!r}"
+        if use.keywords is not None and plain_classes.is_attribute(owner, use.name, to):
+            raise use.source.error(use.node, f"{spelled} calls an attribute. Make it a method of {owner.__name__}")
+        raise use.source.error(use.node, f"{problem}. Assign it in __init__, or correct the name")
     if owner is not None and issubclass(owner, BaseExceptionGroup) and use.name in _OF_GROUPS:
         advice = "Catch each exception inside its coroutine, or use gather() with return_exceptions=True"
         raise use.source.error(
@@ -314,4 +330,6 @@ def _has_member(kind: type, use: MemberUse, to: Translator) -> bool:
     entry, fields = to.module.entry(kind), record_of(kind).fields if is_record(kind) else ()
     if use.keywords is not None:
         return use.name in entry.get("methods", ())
+    if kind in to.module.built_classes and plain_classes.is_attribute(kind, use.name, to):
+        return True
     return use.name in (*entry.get("properties", ()), *entry.get("attributes", ()), *fields)

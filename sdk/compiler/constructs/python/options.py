@@ -86,7 +86,7 @@ class Options:
             entry = self._to.module.entry(kind)
             # A run refuses these already.
             guarded = {*entry.get("unsupported", ()), *(["dump_hook"] if entry.get("dump_hook") else [])}
-            found = [*self._failures.get(kind, ()), *(self._differences(kind) if is_record(kind) else ())]
+            found = [*self._failures.get(kind, ()), *self._differences(kind)]
             for use in (use for use in self._to.uses if not use.is_logged):
                 marks = _GUARDS.get(use.operation, ())
                 causes = [each.cause for each in found if use.operation in each.operations]
@@ -101,7 +101,7 @@ class Options:
                 if reach is Reach.DECLARED and any(use is each for each in self._declared):
                     action = next(text for operations, text in _ACTIONS.items() if use.operation in operations)
                     message = f"a workflow cannot {action} a {kind.__name__}, because workflows do not support "
-                    message += f"{causes[0]}. Use the fields directly, or move this into a @task"
+                    message += f"{causes[0]}. Use the fields directly, or {self._alternative(kind, use)}"
                     if not is_guarded or kind in use.certain_classes():
                         raise use.source.error(use.node, message)
                 if is_guarded:
@@ -113,7 +113,16 @@ class Options:
             if is_record(kind):
                 self._check_unset_fields(kind)
 
+    def _alternative(self, kind: type, use: Use) -> str:
+        if kind not in self._to.module.plain_classes:
+            return "move this into a @task"
+        return "define __repr__" if use.operation is Operation.TEXT else "write a method that does this"
+
     def _differences(self, kind: type) -> Iterator[Difference]:
+        if kind in self._to.module.plain_classes:
+            yield from class_options.plain_differences(kind)
+        if not is_record(kind):
+            return
         yield from class_options.differences(kind)
         if any(other is not kind and _generic_model(other) is _generic_model(kind) for other in self._classes()):
             yield Difference(COMPARISON, f"pydantic's rule of ignoring the type arguments of {kind.__name__}")

@@ -67,7 +67,10 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         if make is None and validated_models.can_build(kind) and not arguments.positional:
             return validated_models.from_keywords(kind, arguments.keywords, node, to)
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
-        return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
+        advice = "Build it in a @task"
+        if library_of(kind) == "dataclasses" and "__init__" in members:
+            advice += ". Or remove @dataclass if no task needs the object, or else move that code into __post_init__"
+        return _built_now(make, kind, to.refuse(node, f"{problem}. {advice}"), node, to)
     if library_of(kind) != "pydantic" and (unstored := init_vars(kind)):
         problem = f"{kind.__name__}.{unstored[0]} is an InitVar, which is not supported"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)

@@ -44,7 +44,7 @@ def call(function: str, node: ast.Call, to: Translator) -> Operand:
                 return default
         to.discard(default)
         return names.attribute(owner, name, node, to) if function == "getattr" else Known(True)
-    if name.startswith("_"):
+    if name.startswith("_") and class_of(type_of(owner)) not in to.module.plain_classes:
         raise to.refuse(node, "a run does not keep private attributes. Test the class with isinstance()")
     # An attribute that the declared class has is checked as `owner.name` would be.
     is_read = function == "getattr" and hasattr(class_of(type_of(owner)), name)
@@ -58,7 +58,8 @@ def call(function: str, node: ast.Call, to: Translator) -> Operand:
 def define_functions(to: Translator) -> None:
     value, default = ir.Variable("value", None), ir.Variable("default", None)
     for name in dict.fromkeys(each.name for each in to.members if each.is_optional):
-        owners = {kind: id for kind, id in (built_in_classes() | to.module.class_ids).items() if _defines(kind, name)}
+        known = built_in_classes() | to.module.class_ids
+        owners = {kind: id for kind, id in known.items() if _defines(kind, name, to)}
         owners |= {kind: f"exception:{to.module.exception_name(kind)}" for kind in owners if is_exception_class(kind)}
         owners |= {BaseException: "exception:BaseException"} if hasattr(BaseException, name) else {}
         owners |= {Failure: "exception:TaskException"} if name in ("name", "message", "content") else {}
@@ -72,7 +73,10 @@ def define_functions(to: Translator) -> None:
                 to.module.functions[id] = tree.FunctionDefinition(["value", "default"], [attempt, tree.Return(default)])
 
 
-def _defines(kind: Any, name: str) -> bool:
+def _defines(kind: Any, name: str, to: Translator) -> bool:
     """`hasattr(kind, name)` would also find the members of its metaclass."""
+    if kind in to.module.plain_classes:  # Only the instance knows whether it has been assigned an attribute or a slot.
+        members = [vars(base)[name] for base in kind.__mro__ if name in vars(base)]
+        return bool(members) and not inspect.ismemberdescriptor(members[0])
     is_assigned = not is_exception_class(kind) and is_assigned_by(kind, name)
     return is_assigned or any(name in vars(each) for each in kind.__mro__)
