@@ -7,8 +7,9 @@ from konik.testing import Cluster
 from tests.workflows.python import module_of, outcome_of, same_as_python
 
 SOURCE = """
-import json
+import json, operator
 from datetime import datetime
+from functools import reduce
 from typing import Any, NamedTuple
 from pydantic import BaseModel
 from konik.sdk import parallel, task, workflow
@@ -52,6 +53,10 @@ def link_all(members):
         flags = member.flags
         flags.linked = True
 
+def total(table):
+    for name, row in table.items():
+        row += row
+
 def hide(value) -> Any: return value
 
 @task
@@ -93,6 +98,13 @@ def flow_of(body):
         ("it = [counts()]\nit = sum(it)", "__add__ .*of Counts"),
         ("it = [1]\nit = table()\nreturn it[text] + it[text]", "__add__ .*of Counts"),
         ("it = 1\nit = counts()\nreturn it + it", "__add__ .*of Counts"),
+        ("it = [counts()]\nit = [text]\nreturn counts() + counts()", "__add__ .*of Counts"),
+        ("it = [counts()]\nit = [sum(it, Counts(0, 0)).new]", "__add__ .*of Counts"),
+        ("it = 1\nit = table()\nreturn sum(it.values())", "__add__ .*of Counts"),
+        ("total(table())", "__add__ .*of Counts"),
+        ("operator.add(counts(), counts())", "__add__ .*of Counts"),
+        ("reduce(operator.add, table().values())", "__add__ .*of Counts"),
+        ("reduce(lambda a, b: a + b, [counts(), counts()])", "__add__ .*of Counts"),
         ("sum(hide([]), start=counts())", "__add__ .*of Counts"),
         ("len(Short(len(text)))", "__len__ of Short"),
     ],
@@ -110,6 +122,7 @@ def test_it_is_refused(body, problem):
         "return encode(text, '')",
         "it = member()\nit.name = text\nreturn it.flags.linked",
         "it = counts()\nit = it.new\nreturn it + it",
+        "it = [counts()]\nit = [len(text)]\nreturn [it[0] + 1, sum(it), max(it, key=lambda n: -n), [-n for n in it]]",
         "it = counts()\nfor it in [1]:\n    pass\nreturn it + it",
         "it = [1]\nit = table()\nreturn [any(n is None for n in row) for _, row in it.items()]",
         "it = counts()\nnew, old = it\nreturn [new, old, *it, len(it), it[0], 2 in it, sum(it), '%d %d' % it]",

@@ -5,13 +5,14 @@ and locals of a helper without annotations.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Set
-from typing import NamedTuple, override
+from typing import Any, NamedTuple, get_args, override
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.sent_values import Values
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.types import Annotation, class_of, element_of, item_of
+from konik.sdk.compiler.translation.uses import Operation, classes_in
+from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
 from konik.sdk.values.records import is_record, record_of
 
 
@@ -26,6 +27,7 @@ class BoundValues(Values):
 
     def __init__(self, to: Translator) -> None:
         super().__init__(to)
+        self.uncertain = _uncertain_classes(to)
         self._bindings: dict[ir.Variable, Binding] = {}
         self._tested: Set[ir.Variable] = set()
         """A test can keep a constant from the code that follows, so these variables have no strings."""
@@ -73,19 +75,30 @@ class BoundValues(Values):
             if isinstance(node, tree.Comprehension):
                 for clause in node.clauses:
                     self._bind_item(clause.target, clause.iterable)
+            elif (
+                isinstance(node, tree.Let)
+                and isinstance(node.target, ir.Variable)
+                and self._is_assigned_once(node.target)
+            ):
+                self._bind(node.target, self.binding_of(node.value))  # Such as the parameter of an inlined lambda.
             yield node
+
+    def _is_assigned_once(self, variable: ir.Variable) -> bool:
+        """Whether the variable is assigned in only one place of the threads."""
+        return variable not in self._inputs and len(self._assigned[variable]) == 1
 
     def _forget(self, code: walker.Code) -> None:
         for variable in _assigned_in(code):
             self._bindings.pop(variable, None)
 
-    def _bind(self, variable: ir.Variable, binding: Binding) -> None:
-        if variable not in self._unknown:
-            self._bindings[variable] = binding
+    def _bind(self, target: tree.Assignable, binding: Binding) -> None:
+        if isinstance(target, ir.Variable) and target not in self._unknown:
+            self._bindings[target] = binding
+        elif isinstance(target, tree.Unpack) and not walker.contains(target, tree.StarTarget):
+            for position, part in enumerate(target.targets):
+                self._bind(part, Binding(item_of(binding.type, position)))
 
     def _bind_item(self, target: tree.Assignable, iterable: tree.Expression) -> None:
-        if not isinstance(target, ir.Variable):
-            return
         display = iterable.code if isinstance(iterable, ir.Constant) else iterable
         items = display.items if isinstance(display, tree.Display) else ()
         strings = tuple(item for item in items if isinstance(item, str))
@@ -107,16 +120,21 @@ class BoundValues(Values):
                 return ()
             case ir.Variable() if code in self._bindings:
                 return self._bindings[code].strings
-            case ir.Variable() if code not in self._inputs and len(self._assigned[code]) == 1:
+            case ir.Variable() if self._is_assigned_once(code):
                 return tuple(value for value in self._assigned[code] if isinstance(value, str))
             case _:
                 return ()
 
     @override
     def type_of(self, code: walker.Code) -> Annotation:
-        if (recorded := super().type_of(code) or self._to.sites.get(id(code), (None, None))[1]) is not None:
+        recorded = super().type_of(code) or self._to.sites.get(id(code), (None, None))[1]
+        if recorded not in (None, Any) and not self._may_be_stale(code, recorded):
             return recorded
         match code:
+            case ir.Output():
+                return code.annotation
+            case tree.MethodCall(owner, "keys" | "values" | "items" as name):
+                return _view_of(self.type_of(owner), name)
             case ir.Variable():
                 return self._bindings.get(code, Binding()).type
             case ir.Sensitivity(inner):
@@ -128,6 +146,13 @@ class BoundValues(Values):
                 return item_of(self.type_of(owner), index)
             case _:
                 return None
+
+    def _may_be_stale(self, code: walker.Code, recorded: Annotation) -> bool:
+        """Whether the recorded type may stem from an earlier list of a reused name."""
+        is_declared = isinstance(code, ir.Variable) and code.is_annotated
+        if not self.uncertain or is_declared or isinstance(code, tree.New | tree.Restore | ir.Constant):
+            return False
+        return not self.uncertain.isdisjoint(classes_in(recorded, Operation.DEEP_COPY))
 
     def of_call(self, call: tree.Node, function: tree.FunctionDefinition) -> dict[str, Binding]:
         """The function's parameters. A function that tests classes may use another type than it has got."""
@@ -141,6 +166,25 @@ class BoundValues(Values):
             case _:
                 raise AssertionError(f"{call!r} calls no function")
         return {name: self.binding_of(code) for name, code in given.items()}
+
+
+def _uncertain_classes(to: Translator) -> set[type]:
+    """A name keeps the type of its first list, so the compiler can mistake the items of a later one."""
+    found = set[type]()
+    for variable in {each.variable for each in to.accesses}:
+        generic = [each for each in variable.assigned_types if get_args(each)]
+        if any(each != generic[0] and class_of(each) is class_of(generic[0]) for each in generic):
+            found.update(classes_in(generic[0], Operation.DEEP_COPY))
+    return {kind for kind in found if kind.__module__ != "builtins"}
+
+
+def _view_of(mapping: Annotation, method: str) -> Annotation:
+    """The type of a list with the items of `.keys()`, `.values()` or `.items()`."""
+    if class_of(mapping) is not dict:
+        return None
+    key = element_of(mapping)
+    value = item_of(mapping, None)
+    return generic(list, {"keys": key, "values": value, "items": generic(tuple, key, value)}[method])
 
 
 def _assigned_in(code: walker.Code) -> set[ir.Variable]:

@@ -4,15 +4,15 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import PurePath
-from typing import Any, get_args
+from typing import Any
 
 from konik.api.programs import tree, walker
 from konik.api.programs.special_methods import UNRELATED_TO_ITEMS
 from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler.checks.bindings import BoundValues
 from konik.sdk.compiler.checks.class_options import OPERATORS
-from konik.sdk.compiler.checks.sent_values import Values
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.translation.uses import Operation, Use, classes_in
+from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, class_of, element_of
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
@@ -38,7 +38,7 @@ _OF_AGGREGATES = {"sum": _ANY, "sorted": _ORDER, "min": _ORDER, "max": _ORDER}
 
 
 class ClosedValues:
-    def __init__(self, values: Values, to: Translator) -> None:
+    def __init__(self, values: BoundValues, to: Translator) -> None:
         self._values, self._module = values, to.module
         types = [field.type for record in values.types.classes.values() for field in record.fields]
         for annotation in filter(None, to.arrivals):
@@ -46,13 +46,12 @@ class ClosedValues:
                 types.append(values.types.parse(schema.describe(annotation, lambda kind: kind.__name__)))
         types += (values.types.parse(each.described) for each in walker.find(to.bodies(), tree.EncodedConstant))
         self._opaque = _opaque_names(types)
-        self._uncertain = _uncertain_classes(to)
         if any(each.name == "collections.deque" for each in walker.find(to.bodies(), tree.BuiltInCall)):
             self._opaque.discard("deque")  # One that the run has made is open.
 
     def problems(self, node: tree.Node) -> Iterator[str]:
         for annotation, methods in self._operands(node):
-            if (kind := class_of(annotation)) is None or kind in self._uncertain:
+            if (kind := class_of(annotation)) is None:
                 continue
             needed = _ANY if methods is _ITEMS and not issubclass(kind, tuple) else methods
             if self._is_opaque(kind):
@@ -70,7 +69,7 @@ class ClosedValues:
     def problems_inside(self, use: Use) -> Iterator[str]:
         """Printing, hashing or dumping a value also looks into its fields and items."""
         if use.operation & _DEEP:
-            kinds = (each for each in use.certain_classes() if each not in self._uncertain)
+            kinds = (each for each in use.certain_classes() if each not in self._values.uncertain)
             yield from map(_only_passed_on, filter(self._is_opaque, kinds))
 
     def _is_opaque(self, kind: type) -> bool:
@@ -117,16 +116,6 @@ class ClosedValues:
                 return [(type_of(each), _ITEMS) for each in given]
             case _:
                 return []
-
-
-def _uncertain_classes(to: Translator) -> set[type]:
-    """A name keeps the type of its first list, so the compiler can mistake the items of a later one."""
-    found = set[type]()
-    for variable in {each.variable for each in to.accesses}:
-        generic = [each for each in variable.assigned_types if get_args(each)]
-        if any(each != generic[0] and class_of(each) is class_of(generic[0]) for each in generic):
-            found.update(classes_in(generic[0], Operation.DEEP_COPY))
-    return found
 
 
 def _only_passed_on(kind: type) -> str:
