@@ -7,7 +7,7 @@ import json
 import traceback
 import typing
 import warnings
-from collections.abc import Callable, Container, Generator, Mapping, Sequence, Set
+from collections.abc import Callable, Container, Generator, Iterable, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -243,17 +243,22 @@ def _translate(
 ) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
-    The assumptions are that branches share no objects, that each exception class has a name of its own, and that
-    none of `ADDED_SUBCLASSES` is used.
+    The assumptions are that branches share no objects, that each exception class has a name of its own, that
+    none of `ADDED_SUBCLASSES` is used, and that a method call knows all plain classes that its object can have.
     """
 
     def translate(
-        qualified: Container[str] = (), is_shared: bool = False, added: Set[type] = frozenset()
+        qualified: Container[str] = (),
+        is_shared: bool = False,
+        added: Set[type] = frozenset(),
+        built: Iterable[type] = (),
     ) -> Translator:
-        to = _translate_once(name, source, deadline, omissions, Module(qualified, added), is_shared, debug_logs)
+        to = _translate_once(name, source, deadline, omissions, Module(qualified, added, built), is_shared, debug_logs)
         used = ADDED_SUBCLASSES & to.module.class_ids.keys()
         must_share = to.assumes_no_sharing and to.has_shared_objects
-        return translate(qualified, is_shared or must_share, added | used) if must_share or used - added else to
+        if must_share or used - added or to.module.has_missed_candidate():
+            return translate(qualified, is_shared or must_share, added | used, to.module.built_classes)
+        return to
 
     to = translate()
     ambiguous = to.module.ambiguous_exceptions()

@@ -115,6 +115,21 @@ class Bank:
     def __repr__(self):
         return f"Bank({self.account.balance})"
 
+class Queue:
+    def __init__(self):
+        self.jobs: list[Job] = [Local(), Remote()]
+
+    def drain(self, number):
+        return [job.step(number) for job in self.jobs]
+
+    @property
+    def size(self):
+        return double(1)
+
+class Token:
+    def __init__(self, text):
+        self.text: Masked[str] = text
+
 class Slotted:
     __slots__ = ("x", "y")
 
@@ -183,6 +198,9 @@ def flow_of(body, parameters="n: int"):
         ("jobs: list[Job] = [Local(), Remote()]; return [job.run(n) for job in jobs]", [[-3], [6]]),
         ("given = {'num' + 'ber'[:n]: n}; return [Local().step(**given), Remote().step(*[n])]", [-3, 6]),
         ("return Account(n).doubled(n)", 6),
+        ("a = Account(n)\nfor _ in range(2):\n    a.grow(); a = Savings(n, 1)\nreturn a.label", "4 CHF"),
+        ("match Account(n):\n    case Account(reason=found) | Account(balance=found): return found", 3),
+        ("return Queue().drain(n)", [-3, 6]),
         ("return grown(Account(n))", 6),
         ("return Account(**{'balance': n}).balance + Account(*[n]).balance", 6),
         ("a = Account(n); b = copy.deepcopy(a); b.close(); return hasattr(copy.copy(a), 'reason')", False),
@@ -221,6 +239,9 @@ def test_a_run_that_holds_an_instance_can_be_read_while_it_waits():
         ("return Account(n)", "Account cannot leave the workflow"),
         ("return Account(n).balanse", "Account has no attribute 'balanse'"),
         ("Account(n).label = ''", "property setters"),
+        ("return Queue().size", "which a property cannot. Make it a method"),
+        ("Token(str(n))", "mask on Token.text has no effect"),
+        ("Account(lambda: n)", "cannot store a lambda, which is a function. Pass it as an argument"),
         ("Named(n)", "takes no arguments"),
         ("Job()", "abstract methods"),
         ("Proxy()", "has __getattr__"),

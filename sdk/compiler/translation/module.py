@@ -54,7 +54,7 @@ def has_private_class(value: object) -> bool:
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(self, qualified: Container[str] = (), added: Iterable[type] = ()) -> None:
+    def __init__(self, qualified: Container[str] = (), added: Iterable[type] = (), built: Iterable[type] = ()) -> None:
         self.added = added
         """Those of `ADDED_SUBCLASSES` that the workflow uses."""
         self.qualified = qualified
@@ -79,8 +79,12 @@ class Module:
         """The exception class of each `__init__` that the workflow runs."""
         self.plain_classes: set[type] = set()
         """The classes of the table that no record library has made."""
-        self.built_classes: set[type] = set()
-        """Those of them that the workflow builds. The others have no instances, and need no members."""
+        self.built_classes = dict.fromkeys(built)
+        """The plain classes that the workflow builds, in a stable order. The others need no members."""
+        self.candidates: dict[type, list[type]] = {}
+        """For a plain class, the built classes that the first call of a method on it has reckoned with."""
+        self.attribute_hints: dict[tuple[type, str], Annotation] = {}
+        """The annotations that methods of a plain class write, as in `self.jobs: list[Job] = []`."""
         self.attribute_types = defaultdict[tuple[type, str], list[Annotation]](list)
         """The types of the values that the code assigns to each attribute of a plain class."""
         self.read_parts: dict[int, set[Hashable]] = {}
@@ -118,6 +122,11 @@ class Module:
             self.classes[id] = {"name": kind.__name__, "bases": ids, "kind": "record", **options, "fields": []}
             self.plain_classes.add(kind)
         return self.class_ids[kind]
+
+    def has_missed_candidate(self) -> bool:
+        """Whether the code builds a subclass after a call that did not reckon with it, as it can in a loop."""
+        calls = self.candidates.items()
+        return any(kind in each.__mro__ and each not in known for kind, known in calls for each in self.built_classes)
 
     def entry(self, kind: type) -> dict[str, Any]:
         return self.classes[self.class_ids[kind]]

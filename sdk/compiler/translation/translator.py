@@ -36,7 +36,7 @@ from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, misma
 from konik.sdk.compiler.translation.masking import Hidden, Masking, Path, Refuse, Shown, is_masked_whole
 from konik.sdk.compiler.translation.module import Module, NotData, has_private_class
 from konik.sdk.compiler.translation.omissions import Omissions
-from konik.sdk.compiler.translation.operands import Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
@@ -385,6 +385,10 @@ class Translator:
             code = operand.code if isinstance(operand, Computed) else self.module.constant(operand.value)
         except NotData as error:
             assert isinstance(operand, Known)
+            if isinstance(operand.value, Closure):
+                problem = f"a run cannot store {getattr(operand.value.tree, 'name', 'a lambda')}, which is a function"
+                advice = "Pass it as an argument to the function or method that calls it, or call it directly"
+                raise self.refuse(node, f"{problem}. {advice}") from None
             if has_private_class(operand.value) and isinstance(node, ast.Name | ast.Attribute):
                 advice = "Copy the values that you need into a constant of the module, or move this code into a @task"
                 raise self.refuse(node, f"a run cannot store {ast.unparse(node)}. {advice}") from None

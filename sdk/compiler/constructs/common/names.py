@@ -125,7 +125,8 @@ def _attribute_type(kind: type[object] | None, name: str, to: Translator) -> Ann
         return None
     # An attribute can change in code that is translated later. A call of a plain class's method checks the class.
     assigned = common(to.module.attribute_types[kind, name])
-    return hints_of(kind).get(name, assigned if class_of(assigned) in to.module.plain_classes else None)
+    inferred = assigned if class_of(assigned) in to.module.plain_classes else None
+    return hints_of(kind).get(name) or to.module.attribute_hints.get((kind, name), inferred)
 
 
 _MASKS: Final = frozenset({"Masked", "Secret", "SecretStr", "SecretBytes", "masked"})
@@ -317,6 +318,20 @@ def declare(variable: ir.Variable, annotation: Annotation, to: Translator, funct
         if is_masked_whole(annotation) or not is_record(class_of(annotation)):
             function = function or "".join(getattr(each.tree, "name", "") for each in to.context.calls[1:][-1:])
             to.masking.names[variable] = f"{function}.{variable.name.rpartition('.')[2]}".lstrip(".")
+
+
+def declare_attribute(owner: Operand, name: str, annotation: ast.expr, to: Translator) -> None:
+    """Records the annotation of an assignment to an attribute, if its owner has a plain class."""
+    if (kind := class_of(type_of(owner))) not in to.module.plain_classes:
+        return
+    to.module.attribute_hints[kind, name] = hint = evaluate(annotation, to)
+    refuse_masked_attribute(kind, name, hint, annotation, to)
+
+
+def refuse_masked_attribute(kind: type, name: str, annotation: Annotation, node: ast.AST, to: Translator) -> None:
+    if is_masked_whole(annotation):
+        problem = f"the mask on {kind.__name__}.{name} has no effect, because the class declares no fields"
+        raise to.refuse(node, f"{problem}. Remove the annotation, and mask the value where it comes from")
 
 
 def one_meaning(name: str) -> str:

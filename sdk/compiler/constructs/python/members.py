@@ -249,6 +249,8 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
     to.definitions.sources.append(source)
     types = dict.fromkeys(parameters_of(source.tree)[:1], kind) if member is function else {}
     id = function_id(source, static, types, to)
+    if id is None and isinstance(inspect.getattr_static(kind, function.__name__, None), property):
+        raise WorkflowError(f"{function.__qualname__} calls a task or waits, which a property cannot. Make it a method")
     if id is None:
         raise WorkflowError(
             f"{function.__qualname__} calls a task or waits, so the compiler must know the object's class. Annotate "
@@ -296,7 +298,7 @@ def _check(use: MemberUse, to: Translator) -> None:
     if owner is not None and owner in to.module.plain_classes and not hasattr(owner, use.name):
         problem = f"{owner.__name__} has no attribute {use.name!r}"
         if use.keywords is not None and plain_classes.is_attribute(owner, use.name, to):
-            raise use.source.error(use.node, f"{spelled} calls an attribute. Make it a method of {owner.__name__}")
+            raise use.source.error(use.node, f"a run cannot keep a function in .{use.name}. {_PASS_FUNCTION}")
         raise use.source.error(use.node, f"{problem}. Assign it in __init__, or correct the name")
     if owner is not None and issubclass(owner, BaseExceptionGroup) and use.name in _OF_GROUPS:
         advice = "Catch each exception inside its coroutine, or use gather() with return_exceptions=True"
@@ -313,6 +315,7 @@ def _check(use: MemberUse, to: Translator) -> None:
     raise use.source.error(use.node, f"a workflow does not support {subject}. {advice}")
 
 
+_PASS_FUNCTION = "Make it a method, or pass the function to the method that calls it"
 _MOVE = "Move this into a @task"
 _INSTEAD: dict[str, str] = dict.fromkeys(
     ("bind", "debug", "info", "warning", "error", "critical"),

@@ -12,7 +12,7 @@ from functools import partial
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import names
-from konik.sdk.compiler.constructs.python import classes, operators, sequences
+from konik.sdk.compiler.constructs.python import classes, operators, reflection, sequences
 from konik.sdk.compiler.source import bindings_of, reads
 from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression, statement
@@ -143,6 +143,8 @@ def _instance(subject: Computed, pattern: ast.MatchClass, to: Translator) -> tre
     if len(positional) < len(pattern.patterns):
         raise to.refuse(pattern, f"{kind.__name__} takes {len(positional)} positional patterns. Name the fields")
     for name, each in zip([*positional, *pattern.kwd_attrs], [*pattern.patterns, *pattern.kwd_patterns], strict=True):
+        if kind in to.module.plain_classes:  # An attribute that is not assigned does not match.
+            tests.append(reflection.has_attribute(narrowed, name, pattern, to))
         field = names.attribute(narrowed, name, pattern, to)
         assert isinstance(field, Computed)
         tests.append(_matches(field, each, to))

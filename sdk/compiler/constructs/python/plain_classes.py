@@ -18,9 +18,9 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
 from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users_code
+from konik.sdk.compiler.constructs.common.names import refuse_masked_attribute
 from konik.sdk.compiler.constructs.python.options import is_assigned_by
 from konik.sdk.compiler.source import parameters_of
-from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import class_of, hints_of
@@ -58,15 +58,18 @@ def class_id(kind: type, to: Translator) -> str:
 
 def candidates(kind: type, to: Translator) -> list[type]:
     """The classes that a value of this type can have, judging by the code that is translated so far."""
-    built = to.module.built_classes
-    return [each for each in to.module.class_ids if each in built and kind in each.__mro__] or [kind]
+    found = [built for built in to.module.built_classes if kind in built.__mro__] or [kind]
+    to.module.candidates.setdefault(kind, found)
+    for candidate in found:
+        class_id(candidate, to)
+    return found
 
 
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Computed:
     """Makes an instance without attributes, and runs its `__init__`, which may have steps."""
     _require_buildable(kind, node, to)
     made = tree.New(class_id(kind, to), {})
-    to.module.built_classes.add(kind)
+    to.module.built_classes.setdefault(kind)
     initializer = inspect.getattr_static(kind, "__init__")
     if not isinstance(initializer, FunctionType) or initializer.__module__ == "typing":  # That of a Protocol is empty.
         if arguments.positional or arguments.keywords:
@@ -96,9 +99,7 @@ def _require_buildable(kind: type, node: ast.AST, to: Translator) -> None:
     if hooks:
         raise to.refuse(node, f"{name} has {hooks[0]}, which a workflow cannot run. Remove it, or use it in a @task")
     for attribute, annotation in hints_of(kind).items():
-        if is_masked_whole(annotation):
-            problem = f"{name}.{attribute} is masked, and only the field of a dataclass or a model can declare a mask"
-            raise to.refuse(node, f"{problem}. Make {name} a @dataclass without its own __init__")
+        refuse_masked_attribute(kind, attribute, annotation, node, to)
 
 
 def inherited_method(node: ast.Call, to: Translator) -> tuple[Operand, Any] | None:
@@ -123,7 +124,7 @@ def inherited_method(node: ast.Call, to: Translator) -> tuple[Operand, Any] | No
         return None
     member = _member_after(defining, kind, name)
     # The instance may belong to a subclass, whose further bases can come first.
-    if any(_member_after(defining, subclass, name) is not member for subclass in _subclasses(kind)):
+    if any(_member_after(defining, subclass, name) is not member for subclass in candidates(kind, to)):
         return None
     return (instance, member) if isinstance(member, FunctionType) or member is object.__init__ else None
 

@@ -50,9 +50,20 @@ def call(function: str, node: ast.Call, to: Translator) -> Operand:
     is_read = function == "getattr" and hasattr(class_of(type_of(owner)), name)
     for is_optional in {True, not is_read}:
         to.members.append(MemberUse(name, type_of(owner), None, node, to.context.scope.source, is_optional))
+    code = _lookup(function, name, to.code(owner, node), to.code(default, node), to)
+    return Computed(code, bool if function == "hasattr" else None)
+
+
+def has_attribute(owner: Computed, name: str, node: ast.AST, to: Translator) -> tree.Expression:
+    to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source, True))
+    return _lookup("hasattr", name, owner.code, False, to)
+
+
+def _lookup(
+    function: str, name: str, value: tree.Expression, default: tree.Expression, to: Translator
+) -> tree.Expression:
     to.module.functions[f"%{function} {name}"] = tree.FunctionDefinition(["value", "default"], [])
-    keywords = {"value": to.code(owner, node), "default": to.code(default, node)}
-    return Computed(tree.FunctionCall(f"%{function} {name}", [], keywords), bool if function == "hasattr" else None)
+    return tree.FunctionCall(f"%{function} {name}", [], {"value": value, "default": default})
 
 
 def define_functions(to: Translator) -> None:

@@ -108,6 +108,8 @@ def _(node: ast.AnnAssign, to: Translator) -> None:
         scope = to.context.scope.owner_of(node.target.id)
         assert scope is not None, "an annotated name is local"
         names.declare(scope.variable(node.target.id), annotation, to)
+    if isinstance(node.target, ast.Attribute) and isinstance(node.target.value, ast.Name):
+        names.declare_attribute(expression(node.target.value, to), node.target.attr, node.annotation, to)
     if found is not None:
         store(node.target, found, node.value or node, to)
 
