@@ -10,7 +10,7 @@ first result in a temporary, and gives an expression over the results.
 import ast
 import sys
 from collections import Counter
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial, singledispatch
@@ -162,6 +162,8 @@ class Context:
     """The calls whose results go straight to `first`, which awaits them if they are async."""
     task_arguments: tuple[ast.expr, ...] = ()
     """The arguments of the task call that is being translated."""
+    on_yield: Mapping[ast.Yield, Callable[[], None]] = frozendict()
+    """For the `yield` of each context manager that is being inlined, what translates the block of its `with`."""
 
 
 class Access(NamedTuple):
@@ -727,6 +729,7 @@ _LAZY_BEFORE_STEP = (
     "the step's result to a name first"
 )
 _UNKNOWN_SYNTAX = "a workflow does not support this syntax. Move it into a @task"
+NO_GENERATORS = "generators are not supported. Collect the items in a list and return it"
 _TOO_DEEP = "this code is nested too deeply. Split it into several statements or helper functions"
 
 _UNSUPPORTED: dict[type[ast.AST], str] = {
@@ -738,8 +741,7 @@ _UNSUPPORTED: dict[type[ast.AST], str] = {
         "catch the exception inside its coroutine, or the whole group with `except Exception`"
     ),
     ast.TemplateStr: "a run cannot hold a t-string. Write an f-string, or build the template in a @task",
-    ast.Yield: "generators are not supported. Collect the items in a list and return it",
-    ast.YieldFrom: "generators are not supported. Collect the items in a list and return it",
+    ast.YieldFrom: NO_GENERATORS,
     ast.GeneratorExp: (
         "a generator cannot be stored, unless a later line of its block reads its variable once. "
         "Write a list comprehension, `[… for … in …]`"

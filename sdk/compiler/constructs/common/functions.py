@@ -172,6 +172,12 @@ def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to
     return id
 
 
+def inline(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
+    """Inlines a call, whether or not the function has steps."""
+    bound = bind(signature_of(source.function), arguments, node, to)
+    return _inline(source, bound, hints_of(source.function) | {"return": None}, node, to)
+
+
 def _inline(
     called: Source | Closure, bound: Mapping[str, Operand], hints: _Hints, node: ast.AST, to: Translator
 ) -> Operand:

@@ -17,7 +17,7 @@ from konik.sdk.compiler.constructs.asyncio import semaphores, task_groups
 from konik.sdk.compiler.constructs.common import functions, names
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_syntax
 from konik.sdk.compiler.constructs.common.refusals import instead_of_block, refusal_of
-from konik.sdk.compiler.constructs.python import exceptions, statements
+from konik.sdk.compiler.constructs.python import context_managers, exceptions, statements
 from konik.sdk.compiler.constructs.steps import arrivals, concurrency, deadlines, permits, tasks, waits
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translation.masking import is_masked_whole
@@ -57,11 +57,13 @@ def _with(items: Sequence[ast.withitem], node: ast.With | ast.AsyncWith, to: Tra
     if manager is Limit:
         raise to.refuse(call, refusal_of(manager, "Limit"))
     if not isinstance(call, ast.Call) or manager not in _MANAGERS:
+        if context_managers.translate(items[0], node, lambda: _with(items[1:], node, to), to):
+            return
         if isinstance(node, ast.AsyncWith) and (semaphore := semaphores.evaluate(call, to)) is not None:
             semaphores.block(semaphore, items[0], lambda: _with(items[1:], node, to), to)
             return
         supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout(), TaskGroup() and suppress()"
-        supported += ", and `async with` a semaphore"
+        supported += ", your own plain classes and @contextmanager functions, and `async with` a semaphore"
         advice = instead_of_block(manager or type(to.object_at(call)))
         raise to.refuse(call, f"{supported}. {advice}")
     if items[0].optional_vars is not None:
