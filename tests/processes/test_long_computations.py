@@ -24,7 +24,7 @@ def test_a_follower_that_restarts_in_the_middle_computes_again_and_catches_up(tm
         client.deploy(summing)
         follower, before = cluster.followers()[0], cluster.committed()
         run = client.start(summing, ROUNDS)
-        eventually(lambda: cluster.committed() > before + 15)
+        eventually(lambda: cluster.committed() > before + 15, "some slices are done")
         follower.terminate()  # Its checkpoint has the allowance, and no session.
         follower.start()
         assert run.result() == sum(range(ROUNDS))
