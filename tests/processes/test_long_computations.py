@@ -29,4 +29,4 @@ def test_a_follower_that_restarts_in_the_middle_computes_again_and_catches_up(tm
         follower.start()
         assert run.result() == sum(range(ROUNDS))
         cluster.whole()
-        assert not any(node.logged("internal error") for node in cluster.running())
+        assert not any(node.logged("internal error") for node in cluster.running)

@@ -408,7 +408,7 @@ def _needs_known_method(kind: type, name: str, node: ast.Call, to: Translator) -
         for candidate in plain_classes.candidates(kind, to):
             member = inspect.getattr_static(candidate, name)
             if isinstance(member, _METHODS):
-                functions.source_at(getattr(member, "__func__", member), node, to)
+                functions.source_at(typing.cast(Any, getattr(member, "__func__", member)), node, to)
                 members.method_id(candidate, member, to)
     except WorkflowSyntaxError:
         raise

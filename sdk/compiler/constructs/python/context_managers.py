@@ -26,8 +26,8 @@ from konik.sdk.language import primitives
 type With = ast.With | ast.AsyncWith
 
 _WRAPPERS = {
-    ast.With: contextlib.contextmanager(iter).__code__,  # type: ignore[arg-type]
-    ast.AsyncWith: contextlib.asynccontextmanager(aiter).__code__,  # type: ignore[arg-type]
+    ast.With: contextlib.contextmanager(iter).__code__,
+    ast.AsyncWith: contextlib.asynccontextmanager(aiter).__code__,
 }
 """The code of the function by which each decorator replaces a generator."""
 
