@@ -71,7 +71,7 @@ async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, pro
     leaks_of_children.clear()
     request.addfinalizer(configure_values)
     configure_values(objects=tmp_path / "objects", keys={"one": KEY})
-    faults = [each for each in FAULTS if not each.startswith("back-off")]
+    faults = [each for each in FAULTS if not each.startswith("back-off") and each != "result"]
     with client_cluster(tmp_path / "cluster", size=1) as cluster, watching(has_stacks=True) as exports:
         cluster.bootstrap()
         async with Client(cluster.addresses, interceptors=[Watched()]) as client:
@@ -81,6 +81,8 @@ async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, pro
             async with Worker(client, [carry, call, call_async], processes=processes):
                 assert await (await carried.start(client, value, PLAIN)).result(timeout=60) == value
                 runs = [await flow.start(client, MARKER, each, one) for each in faults for one in (False, True)]
+                for is_async in (False, True):  # The workflow ignores a result that is lost.
+                    await (await flow.start(client, MARKER, "result", is_async)).result(timeout=120)
                 for run in runs:
                     with pytest.raises(RunFailed):
                         await run.result(timeout=120)
