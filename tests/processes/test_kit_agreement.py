@@ -5,6 +5,7 @@ import re
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
+from functools import partial
 
 import pytest
 
@@ -98,7 +99,8 @@ def outcome(call):
 
 def trouble(client, how):
     """The size of a report differs by a few bytes with the length of its run's id and of its timestamp."""
-    return re.sub(r"has 3,000,\d{3} bytes", "has 3 MB", repr(outcome_of(client.start(troubled, how, {}).result)))
+    result = partial(client.start(troubled, how, {}).result, timeout=60)
+    return re.sub(r"has 3,000,\d{3} bytes", "has 3 MB", repr(outcome_of(result)))
 
 
 def scenario(client):

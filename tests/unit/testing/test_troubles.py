@@ -9,13 +9,16 @@ import pytest
 from konik.sdk import WorkerError, task, task_context, workflow
 from konik.testing import Cluster, rehearse
 from tests.samples import sample
-from tests.unit.testing.troubles import OUTCOMES, misbehave, outcome_of, troubled
+from tests.unit.testing.troubles import HOLD, OUTCOMES, misbehave, outcome_of, troubled
 
 
 @pytest.mark.parametrize("how", sample(OUTCOMES, every=3))
 def test_a_task_goes_wrong_as_on_a_cluster(how):
     async def start():
-        return Cluster(troubled, retries=False).start(troubled, how, {})
+        cluster = Cluster(troubled, retries=False)
+        run = cluster.start(troubled, how, {})
+        cluster.skip(HOLD)
+        return run
 
     run = asyncio.run(start())
     assert outcome_of(lambda: run.result)[0] == OUTCOMES[how]
@@ -49,7 +52,7 @@ def test_a_local_run_lists_keyword_arguments_as_the_kit_does():
 
 def test_a_task_whose_arguments_do_not_fit_is_not_called():
     cluster = Cluster(troubled, retries=False)
-    assert cluster.start(troubled, "none", {}).status == "ERROR"
+    assert cluster.start(troubled, "none", {}).is_held
     assert cluster.calls == []
 
 

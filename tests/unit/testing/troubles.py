@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Literal
 
 import pydantic
@@ -63,7 +64,11 @@ def misbehave(how: str) -> str:
     return object()
 
 
-@workflow
+HOLD = timedelta(seconds=1)
+"""A limit and a lost result would otherwise hold their runs for a month."""
+
+
+@workflow(hold_failures=HOLD)
 def troubled(how: str, row: dict[str, str]) -> str:
     match how:
         case "none":
