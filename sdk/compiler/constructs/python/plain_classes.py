@@ -24,6 +24,7 @@ from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import class_of, hints_of
+from konik.sdk.language.working_days import Calendar
 from konik.sdk.values.records import is_record
 from konik.sdk.values.registry import converter_of
 
@@ -37,6 +38,8 @@ def is_plain(kind: object, to: Translator) -> TypeGuard[type]:
     if not isinstance(kind, type) or kind in _NEUTRAL_BASES or is_record(kind):
         return False
     if converter_of(kind) is not None or hasattr(kind, "__get_pydantic_core_schema__"):
+        return False
+    if Calendar in kind.__mro__:  # Only its methods are workflow code.
         return False
     files = {base: getattr(sys.modules.get(base.__module__), "__file__", None) for base in _ancestry(kind)}
     return all(is_users_code(base.__module__, file or "", to) for base, file in files.items())
