@@ -21,7 +21,6 @@ from konik.sdk.names import TASK_PREFIX, step_label
 from konik.sdk.resources import run_history
 from konik.sdk.resources.failures import cause_of, message_of
 from konik.sdk.resources.job_states import has_expired
-from konik.sdk.transport.sizes import USE_STORED
 
 LOG_LINES_MAX = 100
 EVENTS_MAX = 20
@@ -210,19 +209,18 @@ def _by_cause(page: Page) -> list[str]:
 
 
 def _after_limit(page: Page) -> list[str]:
-    """All limits share one exception class, so the text tells them apart. A masked one gets the advice for fuel."""
-    if page.origin is None or not page.origin.step.failures:
+    """All limits share one exception class, so the advice is conditional, and follows the kind of the step."""
+    step = NodeRun() if page.origin is None else page.origin.step
+    if not has_lost_result(step) and not any("LimitExceeded" in each.classes for each in step.failures[-1:]):
         return []
-    failure = page.origin.step.failures[-1]
-    if USE_STORED in failure.message:
+    if step.HasField("task") or step.HasField("exit"):
         return [
-            "If the workflow reads the large value, have a task return it in pages, or with fewer fields.",
-            "If it only passes the value on, declare it Stored, and give the workers KONIK_OBJECTS.",
+            "If a value is too large, and the workflow:",
+            "  reads it, have a task return it in pages, or with fewer fields;",
+            "  only passes it on, declare it Stored, and give the workers KONIK_OBJECTS.",
             "Then deploy with --migrate, and rescue the run if it is still held.",
         ]
-    if "LimitExceeded" not in failure.classes or not (failure.masked or "fuel" in failure.message):
-        return []
-    if page.origin.step.HasField("wait_for_condition"):
+    if step.HasField("wait_for_condition"):
         return ["Let the condition test a value that the code keeps up to date, such as the set of what is still open."]
     return [
         "If the code ran out of fuel, move heavy computation into a task, or:",
