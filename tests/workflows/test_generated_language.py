@@ -43,9 +43,12 @@ def test_every_kind_of_syntax_and_every_name_is_written(texts):
     nodes = [node for each in workflows for statement in each.body[0].body for node in ast.walk(statement)]
     syntax = {*translator.statement.registry, *translator._expression.registry, *ast.pattern.__subclasses__()}
     syntax |= {*operators.BINARY, *operators._UNARY, *operators._COMPARISONS}
+    syntax -= {ast.Yield}  # It cannot stand in a workflow itself. test_context_managers.py has it.
     assert {each for each in syntax if each.__module__ == "ast"} - set(map(type, nodes)) == set()
     # The explorer covers Konik's own functions.
-    constructs = [each.__name__ for each in (*calls._INTRINSICS, *blocks._MANAGERS) if "konik" not in each.__module__]
+    constructs = [
+        each.__name__ for each in (*calls._INTRINSICS, *blocks._MANAGERS) if "konik" not in str(each.__module__)
+    ]
     inner = {operation.__name__ for operation in library_operations.ALL}  # Only the SDK's workflow code names them.
     names = {each.rpartition(".")[2] for each in (*FUNCTIONS, *LIBRARY.methods, *LIBRARY.attributes, *constructs)}
     names -= inner | {"getattr", "hasattr", "print"}  # See FUNCTIONS. test_ported_code.py reads the lines of `print`.
