@@ -130,7 +130,7 @@ def paced_for[A, T](text: str, hook: Callable[[A], T]) -> Callable[[A], T]:
 
 
 def sections(text: str) -> Iterator[str]:
-    """Yields a text in sections, with a yield point after each."""
+    """Yields a string in sections, with a yield point after each."""
     for start in range(0, len(text), _SECTION_CHARACTERS):
         yield text[start : start + _SECTION_CHARACTERS]
         yield_point()
@@ -149,6 +149,6 @@ def sort_by(positions: list[int], keys: list[Any], reverse: bool = False) -> Non
 
 
 def yield_after(size: int) -> None:
-    """A yield point between two steps that each copy, search or hash so many bytes. Small values skip it."""
+    """A yield point between two steps that each copy, search or hash `size` bytes. Small values skip it."""
     if size > _BYTES_WITHOUT_YIELD_MAX:
         yield_point()

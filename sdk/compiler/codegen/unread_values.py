@@ -84,7 +84,7 @@ def _with_only(read: Set[Hashable], constant: ir.Constant) -> tree.Expression:
 
 
 def _made_by_runs(to: Translator) -> Iterator[type]:
-    """Yields the classes whose instances a run can get otherwise than from a call that has all their fields."""
+    """Yields the classes that a run can instantiate without a call that passes all their fields."""
     yield from (kind for kind in to.module.class_ids if not is_record(kind))
     annotations = [*to.arrivals, *to.definitions.annotations, *to.definitions.exchanged.values()]
     for annotation in annotations:

@@ -65,7 +65,7 @@ def members(member: str) -> str:
 
 
 def compiled(pattern: str, *, has_escapes: bool, items: int) -> re.Pattern[str]:
-    """Compiles a pattern for texts with or without a backslash, and for collections of up to so many items."""
+    """Compiles a pattern for strings with or without a backslash, and for collections of a bounded size."""
     for factor in 2, 1:  # `re.escape` keeps a literal from looking like such a repetition.
         pattern = pattern.replace(f"{{0,{factor * SMALL.items}}}", f"{{0,{factor * items}}}")
     return re.compile(pattern if has_escapes else pattern.replace(STRING, PLAIN_STRING))

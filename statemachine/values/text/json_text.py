@@ -374,7 +374,7 @@ class _Decoders(NamedTuple):
     strict: json.JSONDecoder
     plain: msgspec.json.Decoder[Json]
     plain_long: json.JSONDecoder
-    """Like `plain`, for a text that may have an integer beyond 64 bits."""
+    """Like `plain`, for JSON that may contain an integer beyond 64 bits."""
 
 
 def _decoders(wrap: Callable[[Callable[[Any], Any]], Callable[[Any], Any]]) -> _Decoders:

@@ -1,4 +1,4 @@
-"""A task's result or parameter can be declared `Stored` after runs have begun to call the task."""
+"""A task's result or parameter can be declared `Stored` after runs have started to call the task."""
 
 from typing import Annotated
 

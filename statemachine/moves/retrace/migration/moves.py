@@ -74,7 +74,7 @@ def retry(run: Run) -> None:
         if (spent := spent + fuel) > limits.FUEL_PER_UNSLICED_RETRACING and context.counter == first_number:
             raise failed_precondition(_TOO_LONG)
 
-    first_number = context.counter  # A move that has begun to change the run must finish.
+    first_number = context.counter  # A move that has started to change the run must finish.
     context.on_progress = on_progress if version.COMPUTATION_QUEUE.is_active(context.txn) else None
     try:
         result = migrate(run, run.plan, request, limits.FUEL_PER_UNSLICED_RETRACING)
