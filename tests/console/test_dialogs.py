@@ -310,6 +310,20 @@ def test_a_long_run_that_would_fail_again_in_its_code_is_not_offered_a_rescue(pa
     assert "fails again with ZeroDivisionError" in refusal(page, "Rescue")
 
 
+def test_a_runs_buttons_wait_for_its_definition(page):
+    """The definition decides how a run is rescued, so an earlier button would give a wrong reason, and then vanish."""
+    id = begin(page, "split", seats={"int": 0})
+    eventually(lambda: call(page, "GetWfRun", id=id)["status"] == "ERROR", "the failure")
+    held = []
+    page.route("**/GetWfSpec", lambda route: held.append(route))
+    with page.expect_request("**/GetWfSpec"):
+        page.goto(f"/#/runs/{id}")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("failed")
+    expect(button(page, "Rescue")).to_have_count(0)
+    held.pop().continue_()
+    assert "fails again with ZeroDivisionError" in refusal(page, "Rescue")
+
+
 @pytest.mark.parametrize(("name", "inputs"), [("split", {}), ("share", {"customer": {"str": "Grace"}})])
 def test_an_error_of_the_workflows_code_is_rescued_only_after_a_change(page, name, inputs):
     id = begin(page, name, seats={"int": 0}, **inputs)

@@ -56,7 +56,7 @@ export function Run({ id, view }: { id: string; view?: string }) {
         path={path}
       >
         {!isTask(name) && <a href={link("runs", id, "case")}>Case</a>}
-        <Actions run={run} spec={spec.answer} />
+        {(spec.answer || spec.trouble) && <Actions run={run} spec={spec.answer} />}
       </Header>
       <Summary run={run} />
       <Erased run={run} />
