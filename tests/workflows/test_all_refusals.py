@@ -62,7 +62,7 @@ PROGRAMS = {
                 found.group(1)
                 break
         try:  # !
-            time.sleep(1)  # !
+            time.tzset()  # !
         except* OSError as group:
             group.exceptions
             raise
@@ -86,7 +86,7 @@ PROGRAMS = {
         return socket.socket()  # !
     async def send(link):
         link.sendall(await load("a"))
-        time.sleep(1)  # !
+        time.tzset()  # !
     def close(link):
         link.close()
         input()  # !
@@ -98,7 +98,7 @@ PROGRAMS = {
         @interrupt(paid)
         def pay(amount):
             input()  # !
-        time.sleep(1)  # !
+        time.tzset()  # !
     """,
     "checks of the whole workflow": """
         paid.send(pin, "a")  # !
@@ -142,10 +142,10 @@ def test_exactly_the_independent_refusals_are_reported(name):
 
 
 def test_the_attributes_describe_the_first_refusal_and_the_texts_show_all():
-    error, _ = refusal_of("        vars(name)\n        time.sleep(1)")
-    assert error.text.strip() == "vars(name)" and "sleep" not in error.msg
+    error, _ = refusal_of("        vars(name)\n        time.tzset()")
+    assert error.text.strip() == "vars(name)" and "tzset" not in error.msg
     for text in (str(error), str(pickle.loads(pickle.dumps(error))), "".join(traceback.format_exception_only(error))):
-        assert text.count("vars() is not") == text.count("time.sleep() would") == 1
+        assert text.count("vars() is not") == text.count("time.tzset() is not") == 1
 
 
 def test_too_many_steps_are_reported_once(monkeypatch):

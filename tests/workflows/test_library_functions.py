@@ -1,7 +1,7 @@
 """`reduce`, the functions of `os.path` and the naive UTC clocks give CPython's results."""
 
 import itertools
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -10,7 +10,7 @@ from konik.testing import Cluster
 from tests.workflows.python import module_of, same_as_python
 
 PROGRAM = """
-import operator, os, posixpath
+import operator, os, posixpath, time
 from datetime import UTC, datetime
 from functools import reduce
 from pathlib import Path
@@ -82,6 +82,21 @@ def test_reduce_gives_the_result_of_python(expression):
     flow = flow_of(expression)
     for values in ([], ["a"], ["a", "bcd", "ef"]):
         same_as_python(flow, values)
+
+
+@pytest.mark.parametrize(("seconds", "slept"), [("3600", 3600), ("0.25", 0.25), ("0", 0), ("2 ** len(values)", 4)])
+def test_time_sleep_is_a_sleep_of_the_run(seconds, slept):
+    flow = flow_of(f"[time.time(), time.sleep({seconds}), time.time()]")
+    cluster = Cluster(flow)
+    run = cluster.start(flow, ["a", "b"])
+    cluster.skip(timedelta(hours=1))
+    before, result, after = run.result
+    assert (result, after - before) == (None, slept)
+
+
+@pytest.mark.parametrize("seconds", ["-1", "-len(values)"])
+def test_time_sleep_raises_for_a_negative_duration(seconds):
+    assert same_as_python(flow_of(f"time.sleep({seconds})"), ["a"]).startswith("ValueError")
 
 
 def test_the_naive_clocks_give_the_time_in_utc():

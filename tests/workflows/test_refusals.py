@@ -121,7 +121,6 @@ REFUSED = [
     ("return sum((len(note) for note in order.notes), charge(order))", "charge(order)", "Wrap it in list()"),
     ('os.getenv("REGION")', 'os.getenv("REGION")', "constant of the module, or in a @task"),
     ("print(order, sep=str(order))", "print(order, sep=str(order))", "Write an f-string"),
-    ("time.sleep(1)", "time.sleep(1)", "Write sleep(timedelta("),
     ("datetime.now()", "datetime.now()", "Write datetime.now(UTC)"),
     ('re.match("a", order.customer)', 're.match("a", order.customer)', "regular expression"),
     ("order.save()", 'open("orders.txt")', "does I/O"),

@@ -111,7 +111,6 @@ _BY_NAME = {
     **dict.fromkeys(("builtins.setattr", "builtins.vars"), _REFLECTION),
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib"),
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
-    "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
     "datetime.today": f"{_NOW}.date()",
     "os.getenv": READS_ENVIRONMENT,
     "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",

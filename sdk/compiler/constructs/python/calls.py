@@ -14,6 +14,7 @@ from collections.abc import Callable, Hashable
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from functools import partial
+from time import sleep
 from typing import Any
 from uuid import UUID
 
@@ -575,6 +576,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.spawn: tasks.spawn,
     primitives.first: races.first,
     validate: tasks.validate,
+    sleep: waits.time_sleep,
     asyncio.sleep: waits.asyncio_sleep,
     asyncio.gather: awaitables.gather,
     asyncio.wait_for: deadlines.wait_for,

@@ -4,6 +4,7 @@ import ast
 import asyncio
 import inspect
 import math
+import time as time_module
 from datetime import timedelta
 from types import NoneType
 from typing import Any, cast
@@ -12,6 +13,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.values_pb2 import ReturnType
 from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
+from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_for_step, bind_syntax
@@ -56,6 +58,15 @@ def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
     step.is_asyncio_sleep = True
     step.is_brief |= isinstance(given["delay"], Computed)  # It is usually a backoff.
     return result
+
+
+def time_sleep(node: ast.Call, to: Translator) -> Operand:
+    (seconds,) = bind_for_step(time_module.sleep, node, to).values()
+    if not (isinstance(seconds, Known) and isinstance(seconds.value, int | float) and seconds.value >= 0):
+        error = tree.NewException(to.class_id(ValueError, node), ["sleep length must be non-negative"])
+        to.emit(ir.If(tree.Compare("<", to.code(seconds, node), 0), [tree.RaiseError(error)]))
+    _sleep(seconds, node, to).is_brief |= isinstance(seconds, Computed)  # It is usually a backoff.
+    return NONE
 
 
 def let_others_run(node: ast.AST, to: Translator) -> None:
