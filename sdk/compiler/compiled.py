@@ -47,7 +47,7 @@ from konik.sdk.compiler.translation.masking import holds_mask
 from konik.sdk.compiler.translation.module import Module, content_type
 from konik.sdk.compiler.translation.omissions import Omissions, further_refusals
 from konik.sdk.compiler.translation.operands import Known
-from konik.sdk.compiler.translation.translator import IMPORT_IT, Activation, Context, Crash, Translator
+from konik.sdk.compiler.translation.translator import IMPORT_IT, Activation, Context, Crash, NeedsVariable, Translator
 from konik.sdk.compiler.types import is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
@@ -244,8 +244,10 @@ def _translate(
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
     The assumptions are that branches share no objects, that each exception class has a name of its own, that
-    none of `ADDED_SUBCLASSES` is used, and that a method call knows all plain classes that its object can have.
+    none of `ADDED_SUBCLASSES` is used, that a method call knows all plain classes that its object can have, and that
+    a name stands for the same function in every run.
     """
+    function_variables = set[tuple[object, str]]()
 
     def translate(
         qualified: Container[str] = (),
@@ -253,7 +255,12 @@ def _translate(
         added: Set[type] = frozenset(),
         built: Iterable[type] = (),
     ) -> Translator:
-        to = _translate_once(name, source, deadline, omissions, Module(qualified, added, built), is_shared, debug_logs)
+        module = Module(qualified, added, built, function_variables)
+        try:
+            to = _translate_once(name, source, deadline, omissions, module, is_shared, debug_logs)
+        except NeedsVariable as needed:
+            function_variables.add(needed.key)
+            return translate(qualified, is_shared, added, built)
         used = ADDED_SUBCLASSES & to.module.class_ids.keys()
         must_share = to.assumes_no_sharing and to.has_shared_objects
         if must_share or used - added or to.module.has_missed_candidate():
@@ -289,6 +296,7 @@ def _translate_once(
     returns = hints.get("return")
     result = None if returns is NoneType else ir.Variable("%result", thread)
     scope = new_scope(source, syntax, None, thread)
+    scope.runs_once = True
     context = Context(scope, thread, thread.body, (Activation(syntax, body, result, returns),))
     to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
     to.name = name

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import date, time, timedelta, tzinfo
 from decimal import Decimal
-from typing import Annotated, Any, Literal, TypeGuard, Union, get_type_hints
+from typing import Annotated, Any, ClassVar, Literal, TypeGuard, Union, get_type_hints
 from uuid import UUID
 
 from konik.sdk.values.markers import marking_in, marking_of
@@ -36,6 +36,29 @@ class BoundLogger:
 
 def is_logger(annotation: Annotation) -> bool:
     return BoundLogger in getattr(annotation, "__bases__", ())
+
+
+class Chosen:
+    """The type of a function that a run holds. Each set of functions has a subclass."""
+
+    functions: ClassVar[dict[str, object]]
+
+
+def function_type(functions: dict[str, object]) -> type:
+    return type("function", (Chosen,), {"functions": functions})
+
+
+def functions_of(annotation: Annotation) -> dict[str, object]:
+    """The functions that a value of this type can be, by name. Empty for any other value."""
+    kind = class_of(annotation)
+    return kind.functions if kind is not None and issubclass(kind, Chosen) else {}
+
+
+def functions_in(annotation: Annotation) -> dict[str, object]:
+    """Like `functions_of`, including the functions inside a collection."""
+    if not isinstance(annotation, types.GenericAlias):
+        return functions_of(annotation)
+    return {name: function for part in annotation.__args__ for name, function in functions_in(part).items()}
 
 
 def unwrapped(annotation: Annotation) -> Annotation:
@@ -64,8 +87,24 @@ def class_of(annotation: Annotation) -> Any:
 def common(annotations: Iterable[Annotation]) -> Annotation:
     """The annotation that all of these share, apart from None."""
     first, *others = [each for each in annotations if each is not types.NoneType] or [None]
+    if holders := [annotation for annotation in (first, *others) if functions_in(annotation)]:
+        return _with_all_functions(holders, [first, *others])
     is_shared = all(class_of(each) is class_of(first) and marking_of(each) is marking_of(first) for each in others)
     return first if is_shared else None
+
+
+def _with_all_functions(holders: list[Annotation], annotations: list[Annotation]) -> Annotation:
+    """Like `common`, where `holders` are the annotations that have functions. An empty list is not among them."""
+    first = holders[0]
+    if all(map(functions_of, annotations)):
+        functions = {name: function for holder in holders for name, function in functions_of(holder).items()}
+        return first if functions.keys() == functions_of(first).keys() else function_type(functions)
+    if any(class_of(annotation) is not class_of(first) for annotation in annotations):
+        return None
+    arguments = list(map(typing.get_args, holders))
+    if class_of(first) is tuple and any(... in parts or len(parts) != len(arguments[0]) for parts in arguments):
+        return generic(tuple, common(map(element_of, holders)), ...)
+    return generic(class_of(first), *map(common, zip(*arguments, strict=True)))
 
 
 def element_of(annotation: Annotation) -> Annotation:
@@ -90,6 +129,8 @@ def item_of(annotation: Annotation, index: object) -> Annotation:
 
 
 def generic(origin: Any, *arguments: Annotation) -> Annotation:
+    if any(map(functions_in, arguments)):  # A call needs the functions, also if another part is not known.
+        return origin[tuple(object if argument is None else argument for argument in arguments)]
     return origin if any(each is None for each in arguments) else origin[arguments]
 
 

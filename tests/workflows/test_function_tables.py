@@ -90,8 +90,8 @@ def test_a_table_may_be_larger_than_the_nesting_of_a_program():
         ("HOOKS[kind].clear()", "HOOKS[kind].clear()", "runs share no state"),
         ("sorted([n], key=RULES[kind])", "RULES[kind]", "Write `lambda item: function(item)`"),
         ("step = HANDLERS[kind].options(retries=1)", "HANDLERS[kind].options", "where the collection is defined"),
-        ("return HANDLERS[kind].__name__", "HANDLERS[kind].__name__", "Use its key"),
-        ("RULES[kind].__name__", "RULES[kind].__name__", "can only be called"),
+        ("return HANDLERS[kind].name", "HANDLERS[kind].name", "Use its key"),
+        ("RULES[kind].__doc__", "RULES[kind].__doc__", "can only be called"),
         ("[n][0](1)", "[n][0]", "a dict of functions"),
     ],
 )

@@ -241,7 +241,7 @@ def test_a_run_that_holds_an_instance_can_be_read_while_it_waits():
         ("Account(n).label = ''", "property setters"),
         ("return Queue().size", "which a property cannot. Make it a method"),
         ("Token(str(n))", "mask on Token.text has no effect"),
-        ("Account(lambda: n)", "cannot store a lambda, which is a function. Pass it as an argument"),
+        ("take(lambda: n)", "cannot store a lambda, which is a function. Pass it as an argument"),
         ("Named(n)", "takes no arguments"),
         ("Job()", "abstract methods"),
         ("Proxy()", "has __getattr__"),

@@ -144,7 +144,7 @@ REFUSED = [
         "return order.customer",
         "the workflow's result must have the type int, but this value has the type str",
     ),
-    ("step = charge if order.notes else refund", "charge", "choose between such objects with `if`"),
+    ("kind = Order if order.notes else Frozen", "Order", "choose between such objects with `if`"),
     ("lengths = (len(each) for each in order.notes)", "(len(each) for each in order.notes)", "list comprehension"),
     ("list(map(refund, [1]))", "refund", "Write a comprehension"),
     ("for n in map(len, order.notes):\n  refund(n)", "map(len, order.notes)", "write a list comprehension"),

@@ -258,6 +258,8 @@ def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterat
             case tree.MethodCall(_, "keys" | "values" | "items") if action == "send":
                 if class_of(values.type_of(code.receiver)) is dict:
                     yield "a run cannot send a view of a dict. Write list(…) around it"
+            case tree.TableEntry() if action == "send":
+                yield "a run cannot send a function. Send its name"
             case _ if ir.is_class(code):
                 yield f"a run cannot {action} a class. Use its .__name__"
             case _ if action == "send" and is_exception_class(class_of(values.type_of(code))):

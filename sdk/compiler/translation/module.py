@@ -1,5 +1,6 @@
 """The classes, helper functions and constants that a workflow's programs use."""
 
+import ast
 import enum
 import inspect
 import json
@@ -54,7 +55,13 @@ def has_private_class(value: object) -> bool:
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(self, qualified: Container[str] = (), added: Iterable[type] = (), built: Iterable[type] = ()) -> None:
+    def __init__(
+        self,
+        qualified: Container[str] = (),
+        added: Iterable[type] = (),
+        built: Iterable[type] = (),
+        function_variables: Container[tuple[object, str]] = (),
+    ) -> None:
         self.added = added
         """Those of `ADDED_SUBCLASSES` that the workflow uses."""
         self.qualified = qualified
@@ -71,10 +78,14 @@ class Module:
         """For each function, the parameters whose objects it changes."""
         self.dropped_logs: set[str] = set()
         """The places of the log calls for which the programs write no line."""
-        self.function_names: dict[int, tuple[str, object]] = {}
-        """By `id`, each function of a table, after the name by which a run holds it."""
+        self.function_names: dict[Hashable, tuple[str, object]] = {}
+        """By its identity, each function that a run can hold, after the name by which it does."""
         self.tables: dict[frozenset[str], type] = {}
         """By their names, the type of the functions of one table."""
+        self.function_variables = function_variables
+        """The names whose function depends on the run, each after the function that has the name."""
+        self.reading_loops = defaultdict[Hashable, set[ast.stmt]](set)
+        """For each variable or attribute that holds functions, the loops that read it."""
         self.initializers: dict[object, type] = {}
         """The exception class of each `__init__` that the workflow runs."""
         self.plain_classes: set[type] = set()

@@ -69,6 +69,11 @@ class Scope:
     names: dict[str, Variable | Known] = field(default_factory=dict)
     expired: dict[str, str] = field(default_factory=dict)
     """Names that cannot be read until they are assigned again, each with the reason."""
+    is_function: bool = False
+    runs_once: bool = False
+    """Whether a run enters it at most once."""
+    has_returned: bool = False
+    """Whether its function is translated. Later code can reuse its variables."""
 
     def owner_of(self, name: str) -> Scope | None:
         return self if name in self.bindings else self.parent and self.parent.owner_of(name)
@@ -92,3 +97,13 @@ class Closure:
     scope: Scope
     defaults: Mapping[ast.expr, ast.expr] = field(default_factory=dict[ast.expr, ast.expr], compare=False)
     """A stand-in for each default that the run has computed at the definition."""
+
+
+@dataclass(frozen=True)
+class BoundMethod:
+    """A method that is read without a call, such as `self.ship`. Its object is in a variable of `scope`."""
+
+    receiver: ast.Name
+    name: str
+    function: object
+    scope: Scope

@@ -36,7 +36,7 @@ from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, misma
 from konik.sdk.compiler.translation.masking import Hidden, Masking, Path, Refuse, Shown, is_masked_whole
 from konik.sdk.compiler.translation.module import Module, NotData, has_private_class
 from konik.sdk.compiler.translation.omissions import Omissions
-from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
@@ -89,6 +89,14 @@ class NeedsInlining(Exception):
     """The helper function that is being translated has a step, so it cannot be a function of the module."""
 
 
+class NeedsVariable(Exception):
+    """A name that was resolved at compile time gets different functions in different runs."""
+
+    def __init__(self, key: tuple[object, str]) -> None:
+        self.key = key
+        """The function that has the name, and the name."""
+
+
 class Crash(Exception):
     """An unexpected exception, which is its cause, has interrupted the translation of a statement.
 
@@ -138,6 +146,8 @@ class Context:
     place: ir.Place | None = None
     can_return: bool = True
     in_loop: bool = False
+    loops: tuple[ast.stmt, ...] = ()
+    """The loops that repeat this code, including those around the call of an inlined function."""
     item: ir.Inlined | None = None
     """The body of the enclosing parallel loop, which `continue` leaves."""
     is_conditional: bool = False
@@ -353,7 +363,7 @@ class Translator:
                 raise self.refuse(node, f"{message}, or use the class only in a @task") from None
             except TaskSignatureError as error:
                 raise self.refuse(node, str(error)) from None
-            except WorkflowError, NeedsInlining, Crash:
+            except WorkflowError, NeedsInlining, NeedsVariable, Crash:
                 raise
             except Exception as error:
                 raise Crash(self.context.scope.source, node) from error
@@ -387,8 +397,9 @@ class Translator:
             code = operand.code if isinstance(operand, Computed) else self.module.constant(operand.value)
         except NotData as error:
             assert isinstance(operand, Known)
-            if isinstance(operand.value, Closure):
-                problem = f"a run cannot store {getattr(operand.value.tree, 'name', 'a lambda')}, which is a function"
+            if isinstance(function := operand.value, Closure | BoundMethod):
+                name = getattr(function.tree, "name", "a lambda") if isinstance(function, Closure) else function.name
+                problem = f"a run cannot store {name}, which is a function"
                 advice = "Pass it as an argument to the function or method that calls it, or call it directly"
                 raise self.refuse(node, f"{problem}. {advice}") from None
             if has_private_class(operand.value) and isinstance(node, ast.Name | ast.Attribute):

@@ -17,6 +17,7 @@ from typing import Any, TypeGuard
 
 from konik.api.programs import tree
 from konik.sdk.compiler import ir, library
+from konik.sdk.compiler.constructs.common import stored_functions, tables
 from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.deep_refusals import naming_the_call
 from konik.sdk.compiler.constructs.common.names import declare, nested_hints
@@ -24,9 +25,18 @@ from konik.sdk.compiler.constructs.common.stand_ins import stand_in
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
-from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, is_none, type_of
+from konik.sdk.compiler.translation.operands import (
+    BoundMethod,
+    Closure,
+    Computed,
+    Known,
+    Operand,
+    Scope,
+    is_none,
+    type_of,
+)
 from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, hints_of, is_logger
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, functions_in, hints_of, is_logger
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language.working_days import Calendar
 from konik.sdk.source_files import Definition
@@ -55,7 +65,7 @@ def new_scope(
 ) -> Scope:
     bindings = bindings_of(body_of(syntax))
     bindings.update(parameters_of(syntax))
-    return Scope(source, bindings, parent, thread, prefix)
+    return Scope(source, bindings, parent, thread, prefix, is_function=True)
 
 
 def source_at(function: FunctionType, node: ast.AST, to: Translator) -> Source:
@@ -81,6 +91,8 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
 def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     function, hints = source.function, hints_of(source.function)
     bound = bind(signature_of(function), arguments, node, to)
+    for name in (name for name in bound if stored_functions.is_variable(name, function, to)):
+        bound[name] = tables.storable(bound[name], node, to)
     for name, operand in bound.items():
         if hints.get(name) not in (Any, object) and (problem := mismatch(type_of(operand), hints.get(name))):
             raise to.refuse(node, f"{name!r} of {function.__name__} {problem}")
@@ -88,11 +100,12 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
         name: each for name, each in bound.items() if to.is_static(each) or _omits_callback(each, name, source.tree)
     }
     # A closure reads the workflow's variables, which a function of the module cannot see.
-    has_closure = any(isinstance(each.value, Closure) for each in static.values())
+    has_closure = any(isinstance(each.value, Closure | BoundMethod) for each in static.values())
     # Only an inlined function knows which of its parameters stand for refused code.
     has_unknown = any(isinstance(each, Computed) and to.omissions.is_unknown(each.code) for each in bound.values())
     has_logger = any(is_logger(type_of(each)) for each in bound.values())
-    is_inlined = has_closure or has_logger or (has_unknown and to.context.thread)
+    has_chosen = any(functions_in(type_of(argument)) for argument in bound.values())
+    is_inlined = has_closure or has_logger or has_chosen or (has_unknown and to.context.thread)
     types = {name: type_of(each) for name, each in bound.items() if name not in static}
     id = None if is_inlined else function_id(source, static, types, to)
     if id is None:
@@ -163,6 +176,7 @@ def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to
         to.statements(body_of(source.tree))
     finally:
         to.context = outer
+        scope.has_returned = True
     id = to.module.add_function(source.function.__qualname__.rpartition("<locals>.")[2], list(parameters), *body)
     if is_masked_whole(hints.get("return")):
         to.masking.declared.add(to.masking.result_of(id))
@@ -188,6 +202,8 @@ def _inline(
         to.masking.declared.add(result)
         to.masking.names[result] = f"{function}()"
     scope = new_scope(source, syntax, parent, thread, prefix=f"{result.name}.")
+    is_repeated = thread.parent is not None or bool(to.context.loops)
+    scope.runs_once = to.context.scope.runs_once and not is_repeated
     activation = Activation(syntax, inlined, result)
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, syntax, to):
@@ -208,6 +224,7 @@ def _inline(
     with to.within(scope=scope, block=inlined.body, calls=calls, **changes):
         to.statements(body_of(syntax))
         to.assign(result, None)
+    scope.has_returned = True
     to.emit(inlined)
     to.announce()
     return Computed(result, result.type)
@@ -281,6 +298,7 @@ def _inline_expression(
     is_raced = node in to.context.raced and not isinstance(closure.tree, ast.AsyncFunctionDef)
     with to.collecting(scope=scope, calls=calls, awaited=None, raced=_alternatives(value) if is_raced else ()) as steps:
         found = expression(value, to)
+    scope.has_returned = True
     if steps:
         to.store_locals(scope)
         to.emit(*(tree.Do(each) for each in assignments), *steps)

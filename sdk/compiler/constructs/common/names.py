@@ -14,7 +14,7 @@ from typing import Any, Final, get_args, get_origin, get_type_hints
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
-from konik.sdk.compiler.constructs.common import tables
+from konik.sdk.compiler.constructs.common import stored_functions, tables
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS, READS_ENVIRONMENT
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation import secret_constants
@@ -29,6 +29,8 @@ from konik.sdk.compiler.types import (
     class_of,
     common,
     element_of,
+    functions_in,
+    generic,
     hints_of,
     is_exception_class,
     item_of,
@@ -62,12 +64,15 @@ def _(node: ast.Name, to: Translator) -> Operand:
         return found
     variable = scope.variable(node.id)
     to.access(variable, node)
+    if functions_in(variable.type):
+        stored_functions.on_read(variable, to)
     return Computed(variable, variable.type)
 
 
 @expression.register
 def _(node: ast.Attribute, to: Translator) -> Operand:
-    return attribute(expression(node.value, to), node.attr, node, to)
+    owner = expression(node.value, to)
+    return stored_functions.bound_method(owner, node, to) or attribute(owner, node.attr, node, to)
 
 
 def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Operand:
@@ -81,6 +86,8 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
         secret_constants.check_attribute(owner.value, name, node, to)
         with to.inspecting(node):
             return Known(getattr(owner.value, name))
+    if name == "__name__" and (own_name := tables.own_name(owner, to)) is not None:
+        return own_name
     tables.refuse_member(owner, name, node, to)
     if name == "answers" and to.definitions.votes and class_of(owner.type) in NotInTime.__mro__:
         return Computed(tree.Attribute(to.code(owner, node), name), common(to.definitions.votes))
@@ -123,6 +130,9 @@ def _attribute_type(kind: type[object] | None, name: str, to: Translator) -> Ann
         return hints_of(member.fget).get("return")
     if kind not in to.module.plain_classes:
         return None
+    if (with_functions := stored_functions.attribute_type(kind, name, to)) is not None:
+        stored_functions.read_attribute(kind, name, to)
+        return with_functions
     # An attribute can change in code that is translated later. A call of a plain class's method checks the class.
     assigned = common(to.module.attribute_types[kind, name])
     inferred = assigned if class_of(assigned) in to.module.plain_classes else None
@@ -223,10 +233,15 @@ def target(
         case ast.Attribute():
             owner = expression(node.value, to)
             if (kind := class_of(type_of(owner))) in to.module.plain_classes:
-                to.module.attribute_types[kind, node.attr].append(annotation)
+                stored_functions.on_assignment(kind, node.attr, annotation, node, to)
             return part_target(node, owner, None, given, to)
         case ast.Subscript():
-            return part_target(node, *subscript(node, to), given, to)
+            owner, index = subscript(node, to)
+            stored_functions.require_changeable(node.value, owner, to)
+            is_list = class_of(type_of(owner)) is list
+            added = generic(list, annotation) if is_list else generic(dict, type_of(index), annotation)
+            stored_functions.on_addition(node.value, added, to)
+            return part_target(node, owner, index, given, to)
         case _:
             raise AssertionError(f"{ast.dump(node)} is no target")
 
@@ -296,13 +311,14 @@ def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -
     if scope is None:
         raise to.refuse(node, MODULE_STATE)
     # The compiler resolves such a name, so it could not tell which meaning the name has after this assignment.
-    if isinstance(scope.names.get(name), Known) and (to.context.is_conditional or scope is not to.context.scope):
+    known = scope.names.get(name)
+    if isinstance(known, Known) and (to.context.is_conditional or scope is not to.context.scope):
+        stored_functions.require_variable(name, known, to)
         raise to.refuse(node, one_meaning(name))
     scope.expired.pop(name, None)
     variable = scope.variable(name)
-    if tables.functions_of(annotation):  # A call needs all that were assigned, whatever the variable's annotation says.
-        variable.type = tables.joined(variable.type, annotation, to)
-        variable.assigned_types = [variable.type]
+    if functions_in(annotation):
+        stored_functions.widen(variable, annotation, node, to)
     elif not variable.is_annotated:
         variable.assigned_types.append(annotation)
         variable.type = common(variable.assigned_types)
@@ -312,7 +328,9 @@ def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -
 
 def declare(variable: ir.Variable, annotation: Annotation, to: Translator, function: str = "") -> None:
     """`function` has the variable. By default it is the helper that is being translated, if any."""
-    variable.type, variable.is_annotated = annotation, True
+    if not functions_in(variable.type):  # No annotation names the functions, and a call needs them.
+        variable.type = annotation
+        variable.is_annotated = True
     if schema.is_masked(annotation):
         to.masking.declared.add(variable)
         if is_masked_whole(annotation) or not is_record(class_of(annotation)):
@@ -336,8 +354,8 @@ def refuse_masked_attribute(kind: type, name: str, annotation: Annotation, node:
 
 def one_meaning(name: str) -> str:
     return (
-        f"{name!r} names a task, function or class, so it must not depend on the run. Instead of assigning it, make "
-        "the call in each branch of the `if`"
+        f"{name!r} names an object that a run cannot store, so it must not depend on the run. Instead of assigning it, "
+        "use the object in each branch of the `if`"
     )
 
 

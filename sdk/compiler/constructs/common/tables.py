@@ -1,4 +1,4 @@
-"""Tables of tasks and functions, such as `HANDLERS[kind](order)`.
+"""Tasks and functions as values of a run, such as those of the table in `HANDLERS[kind](order)`.
 
 A table stays an object of the compiler until a run looks into it. It then becomes a plain collection in which each
 function is a name. A call of such a name compiles to one call for each function of the table, and runs one of them.
@@ -14,15 +14,16 @@ import inspect
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import Any, ClassVar, cast
+from typing import Any, cast
 
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation.module import unique
-from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
+from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, generic
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, common, function_type, functions_of, generic
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
 
@@ -32,12 +33,6 @@ READERS = frozenset({"get", "items", "keys", "values"})
 _FUNCTIONS_MAX = 200
 _NAME_CHARACTERS_MAX = 45
 _COLLECTIONS = (dict, frozendict, MappingProxyType, list, tuple)
-
-
-class Chosen:
-    """The type of a function that a run has taken from a table. Each table has a subclass."""
-
-    functions: ClassVar[dict[str, object]]
 
 
 class Callback(ast.Call):
@@ -51,7 +46,7 @@ def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
         return operand
     leaves = list(_leaves(table, ""))
     functions = [(path, each) for path, each in leaves if _is_function(each)]
-    if not functions or not all(_is_function(each) or isinstance(each, IMMUTABLE) for _, each in leaves):
+    if not functions or not all(_is_function(each) or to.module.is_data(each) for _, each in leaves):
         return operand
     named = {_name(each, path, to): each for path, each in functions}
     if len(named) > _FUNCTIONS_MAX:
@@ -63,15 +58,46 @@ def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     return Computed(ir.Constant(code, table), annotation)
 
 
+def storable(operand: Operand, node: ast.AST, to: Translator) -> Operand:
+    """Like `as_value`, and a single function becomes a value too. `node` is the operand's syntax."""
+    if not isinstance(operand, Known):
+        return operand
+    if not _is_function(operand.value):
+        table = as_value(operand, node, to)
+        is_new = isinstance(node, ast.List | ast.Dict)  # The workflow makes this object itself, so it may change it.
+        return Computed(ir.built(table.code), table.type) if is_new and isinstance(table, Computed) else table
+    # Each item of a comprehension or a parallel loop overwrites the variables of the previous one.
+    if not all(scope.is_function for scope in captured_scopes(operand.value)):
+        return operand
+    name = _name(operand.value, "", to)
+    return Computed(tree.TableEntry(name), _type_for({name: operand.value}, to))
+
+
+def has_functions(value: object) -> bool:
+    """Whether the object is a function, or a collection that has one."""
+    return any(_is_function(leaf) for _, leaf in _leaves(value, ""))
+
+
+def captured_scopes(function: object) -> list[Scope]:
+    """The scopes whose names a nested function or a bound method uses."""
+    if isinstance(function, BoundMethod):
+        return [function.scope]
+    if not isinstance(function, Closure):
+        return []
+    names = {node.id for node in ast.walk(function.tree) if isinstance(node, ast.Name)}
+    owners = map(function.scope.owner_of, names - set(parameters_of(function.tree)))
+    return [owner for owner in owners if owner is not None]
+
+
 def _type_for(functions: dict[str, object], to: Translator) -> type:
-    return to.module.tables.setdefault(frozenset(functions), type("function", (Chosen,), {"functions": functions}))
+    return to.module.tables.setdefault(frozenset(functions), function_type(functions))
 
 
 def _is_function(value: object) -> bool:
     is_built_in = inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
     if isinstance(value, Closure):
         return not value.defaults  # A table has only its name, and could outlive those values.
-    return isinstance(value, Task | Callee) or inspect.isfunction(value) or is_built_in
+    return isinstance(value, Task | Callee | BoundMethod) or inspect.isfunction(value) or is_built_in
 
 
 def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:
@@ -86,13 +112,15 @@ def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:
 def _name(function: Any, path: str, to: Translator) -> str:
     """A stored name must mean the same function after a migration, so it does not depend on a table's order."""
     names = to.module.function_names
-    if id(function) not in names:
+    is_bound = isinstance(function, BoundMethod)
+    key = (function.scope, function.receiver.id, function.name) if is_bound else id(function)
+    if key not in names:
         own = getattr(function.tree if isinstance(function, Closure) else function, "name", None)
         name = own if isinstance(own, str) else getattr(function, "__name__", "<lambda>")
         taken = {each for each, _ in names.values()}
         name = (name + path if name in taken or name == "<lambda>" else name)[:_NAME_CHARACTERS_MAX]
-        names[id(function)] = unique(name, taken), function
-    return names[id(function)][0]
+        names[key] = unique(name, taken), function
+    return names[key][0]
 
 
 def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Expression, Annotation]:
@@ -131,15 +159,22 @@ def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator
     return Computed(ir.Constant(ir.built(first), table.value), types[0]), Computed(second, types[1])
 
 
-def functions_of(annotation: Annotation) -> dict[str, object]:
-    """The functions that a value of this type can be, by name. Empty unless it is from a table."""
-    kind = class_of(annotation)
-    return kind.functions if kind is not None and issubclass(kind, Chosen) else {}
+def own_name(owner: Computed, to: Translator) -> Computed | None:
+    """Returns the `__name__` of a function that a run holds. None if one of its functions has no such attribute."""
+    functions = functions_of(owner.type)
+    names = [_python_name(function) for function in functions.values()]
+    if not names or None in names:
+        return None
+    held = to.local()
+    name = tree.Item(tree.TupleDisplay([*names]), tree.Which(held, list(functions)))
+    checked = tree.Choose(tree.Compare("is", held, None), tree.Attribute(held, "__name__"), name)
+    return Computed(ir.last_of(to.let(held, owner.code), checked), str)
 
 
-def joined(one: Annotation, other: Annotation, to: Translator) -> Annotation:
-    """The type of a variable that holds a function of either type."""
-    return _type_for(functions_of(one) | functions_of(other), to)
+def _python_name(function: object) -> str | None:
+    if isinstance(function, Closure):
+        return getattr(function.tree, "name", "<lambda>")
+    return getattr(function.function if isinstance(function, BoundMethod) else function, "__name__", None)
 
 
 def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> None:
@@ -150,7 +185,8 @@ def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> N
             else "Use its key or index instead"
         )
         raise to.refuse(
-            node, f"a function from a dict or list can only be called, so a workflow cannot read its .{name}. {advice}"
+            node,
+            f"a function that depends on the run can only be called, so a workflow cannot read its .{name}. {advice}",
         )
 
 
@@ -158,9 +194,9 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     """Translates the call once for each function that it can reach. Only one of them evaluates the arguments."""
     if isinstance(node, Callback):
         raise to.refuse(
-            node, "a function from a dict or list cannot be passed here. Write `lambda item: function(item)`"
+            node, "a function that depends on the run cannot be passed here. Write `lambda item: function(item)`"
         )
-    functions = functions_of(chosen.type)
+    functions = _callable_now(functions_of(chosen.type), node, to)
     function, position = to.temporary(), to.temporary(int)
     branches = [to.conditional(partial(call_one, each), node) for each in functions.values()]
     before, arguments = to.conditional(partial(_arguments_alone, node, to), node)
@@ -181,9 +217,21 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     return Computed(result, hint)
 
 
-def call_none(node: ast.Call, to: Translator) -> Operand:
-    """Raises Python's TypeError, if a run gets to the call."""
-    return Computed(ir.last_of(to.code(_arguments_alone(node, to), node), tree.Which(None, [])))
+def _callable_now(functions: dict[str, object], node: ast.Call, to: Translator) -> dict[str, object]:
+    """Leaves out the functions whose variables the run no longer has. If it does call one, it raises Unsupported."""
+    scopes = {name: captured_scopes(function) for name, function in functions.items()}
+    found = {name: functions[name] for name in functions if not any(scope.has_returned for scope in scopes[name])}
+    if not found:
+        problem = "this function uses variables of a helper or a method that has returned"
+        raise to.refuse(node.func, f"{problem}. Define it where it is called, or pass those values as arguments")
+    if any(scope.thread is not None for name in found for scope in scopes[name]):
+        to.require_thread()
+    return found
+
+
+def call_none(node: ast.Call, to: Translator, called: Expression = None) -> Operand:
+    """Raises Python's TypeError, if a run gets to the call. `called` is a value that is no function."""
+    return Computed(ir.last_of(to.code(_arguments_alone(node, to), node), tree.Which(called, [])))
 
 
 def _arguments_alone(node: ast.Call, to: Translator) -> Operand:

@@ -102,7 +102,7 @@ def _(node: ast.FunctionDef | ast.AsyncFunctionDef, to: Translator) -> None:
                 "inside a workflow, the only supported decorator is @interrupt(event). Define this function at "
                 "the top level of the module",
             )
-    statements.bind_known(node.name, functions.define(node, to), node, to)
+    statements.store(ast.copy_location(ast.Name(node.name, ast.Store()), node), functions.define(node, to), node, to)
 
 
 def _is_event(value: object) -> TypeGuard[primitives.Event[Any]]:

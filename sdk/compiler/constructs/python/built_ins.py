@@ -7,12 +7,12 @@ import sys
 from collections import Counter, deque
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cache
-from typing import Any
+from typing import Any, cast
 from uuid import UUID
 
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.constructs.common import functions, tables
+from konik.sdk.compiler.constructs.common import functions, stored_functions, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.constructs.python import comprehensions, iterator_tools
@@ -23,7 +23,7 @@ from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import NONE, Computed, Operand, Scope, is_none, maker_of, type_of
 from konik.sdk.compiler.translation.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
-from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
+from konik.sdk.compiler.types import Annotation, class_of, common, element_of, functions_in, generic, item_of
 from konik.sdk.errors import WorkflowError
 from konik.sdk.resources import time_zones
 from konik.sdk.values.records import is_record, library_of
@@ -93,6 +93,9 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
         to.emit(*steps)
     if name == "astimezone" and not (positional or named):
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
+    if operands and _can_add_functions(name, node, to):
+        added = type_of(operands[-1]) if name in ("extend", "update") else generic(list, type_of(operands[-1]))
+        stored_functions.on_addition(cast(ast.Attribute, node.func).value, added, to)
     to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
     _use_method(call := tree.MethodCall(receiver, name, positional, named), type_of(owner), operands, node, to)
     # A user's class may have a method such as `rotate`, which need not change its object as a deque's does.
@@ -107,7 +110,10 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
                 return NONE
     elif is_users or name not in catalog.METHODS:  # a method of the user's may keep its arguments
         to.masking.on_mutation(receiver, [positional, named])
-    return Computed(call, _method_type(type_of(owner), name))
+    annotation = _method_type(type_of(owner), name)
+    if functions_in(annotation) and name in ("get", "pop", "setdefault"):  # The result can also be the default.
+        annotation = common([annotation, *map(type_of, operands[1:])])
+    return Computed(call, annotation)
 
 
 def _has_method(name: str, to: Translator) -> bool:
@@ -202,6 +208,12 @@ def _use_order(items: list[Annotation], named: Mapping[str, tree.Expression], no
     to.use(Operation.ORDER, node, *(items if named.get("key") is None else [None]))
 
 
+def _can_add_functions(method: str, node: ast.Call, to: Translator) -> bool:
+    if method not in stored_functions.ADDERS or not isinstance(node.func, ast.Attribute):
+        return False
+    return stored_functions.is_traced(node.func.value, to)
+
+
 def _arguments(
     name: str, node: ast.Call, before: list[Operand], to: Translator
 ) -> tuple[list[tree.Expression], list[Operand], list[tree.Expression], dict[str, tree.Expression]]:
@@ -215,11 +227,14 @@ def _arguments(
     if name.startswith(iterator_tools.PREFIX):
         arities = iterator_tools.callbacks(name, node, keywords, to)
 
+    takes_functions = _can_add_functions(name, node, to) or any(functions_in(type_of(owner)) for owner in before)
+
     def translate(argument: ast.expr) -> Operand:
         if argument in arities:
             return _callback(argument, arities[argument], to)
         if not isinstance(argument, ast.GeneratorExp) or name in _STAYS_LAZY:
-            return tables.as_value(comprehensions.expression_or_generator(argument, to), argument, to)
+            as_value = tables.storable if takes_functions else tables.as_value
+            return as_value(comprehensions.expression_or_generator(argument, to), argument, to)
         if name in _STOPS_AT:
             return comprehensions.searched(argument, _STOPS_AT[name], to)
         return comprehensions.collect(argument, "generator", to, is_exhausted=True)

@@ -21,7 +21,7 @@ from uuid import UUID
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_groups
-from konik.sdk.compiler.constructs.common import functions, names, stand_ins, tables
+from konik.sdk.compiler.constructs.common import functions, names, stand_ins, stored_functions, tables
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.refusals import refusal_of
 from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for, is_unpacking
@@ -51,13 +51,14 @@ from konik.sdk.compiler.constructs.steps import (
     tasks,
     waits,
 )
+from konik.sdk.compiler.effects import MUTATORS
 from konik.sdk.compiler.library import equivalent_of, is_named, operations, paths
 from konik.sdk.compiler.source import parameters_of, signature_of
 from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
-from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
+from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, class_of, common, hints_of, is_exception_class, item_of
+from konik.sdk.compiler.types import IMMUTABLE, class_of, common, functions_of, hints_of, is_exception_class, item_of
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import primitives, votes
 from konik.sdk.language.limits import Limit
@@ -111,12 +112,38 @@ def _(node: ast.Call, to: Translator) -> Operand:
     match node.func:
         case ast.Attribute(value, name):
             owner = expression(value, to)
+            if isinstance(owner, Computed) and plain_classes.holds_value(class_of(owner.type), name, to):
+                return _call_attribute(owner, name, node, to)
             return _await_result(owner, node, to) or _call_member(owner, name, node, to)
         case ast.Call(func=ast.Attribute(value, "options")) as options:
             return _call_with_options(expression(value, to), options, node, to)
         case _:
             called = expression(node.func, to)
             return _await_result(called, node, to) or _call_operand(called, node, to)
+
+
+def _call_attribute(owner: Computed, name: str, node: ast.Call, to: Translator) -> Operand:
+    """Calls the function that an attribute of a plain class holds. An optional callback may never get one."""
+    called = names.attribute(owner, name, node.func, to)
+    may_be_instance = any("__call__" in dict(own_members(kind)) for kind in to.module.class_ids)
+    if functions_of(type_of(called)) or may_be_instance:
+        return _call_instead(stand_ins.stand_in(called, node.func), node, to)
+    stored_functions.read_attribute(class_of(owner.type), name, to)
+    return tables.call_none(node, to, to.code(to.save(called), node))
+
+
+def _call_bound(method: BoundMethod, node: ast.Call, to: Translator) -> Operand:
+    with to.within(scope=method.scope):
+        receiver = stand_ins.stand_in(expression(method.receiver, to), node.func)
+    return _call_instead(ast.Attribute(receiver, method.name, ast.Load()), node, to)
+
+
+def _call_instead(function: ast.expr, node: ast.Call, to: Translator) -> Operand:
+    """Translates the call with another function. It is awaited or raced if the original is."""
+    call = bound_calls.calling(function, node)
+    awaited = call if node is to.context.awaited else to.context.awaited
+    with to.within(awaited=awaited, raced=tuple(call if raced is node else raced for raced in to.context.raced)):
+        return expression(call, to)
 
 
 def _call_with_instance(instance: Operand, method: Any, node: ast.Call, to: Translator) -> Operand:
@@ -151,6 +178,8 @@ def _call_member(owner: Operand, name: str, node: ast.Call, to: Translator) -> O
         return logs.call_method(library, owner, name, node, to)
     if name in tables.READERS and (read := _table_method(owner, name, node, to)) is not None:
         return read
+    if name in MUTATORS:
+        stored_functions.require_changeable(typing.cast(ast.Attribute, node.func).value, owner, to)
     if isinstance(owner, Computed) or to.module.is_data(owner.value):
         return _method(owner, name, node, to)
     return _call_operand(names.attribute(owner, name, node.func, to), node, to)
@@ -158,7 +187,7 @@ def _call_member(owner: Operand, name: str, node: ast.Call, to: Translator) -> O
 
 def _call_with_options(owner: Operand, options: ast.Call, node: ast.Call, to: Translator) -> Operand:
     """`owner.options(…)(…)`. If the owner comes from a table, each of its functions gets the options."""
-    choices = tables.functions_of(type_of(owner)).values()
+    choices = functions_of(type_of(owner)).values()
     is_stored = _is_stored(node, to) and any(map(bound_calls.is_async, choices))
     if isinstance(owner, Computed) and choices and not is_stored:
         return tables.call(owner, node, lambda each: _call_with_options(Known(each), options, node, to), to)
@@ -166,12 +195,12 @@ def _call_with_options(owner: Operand, options: ast.Call, node: ast.Call, to: Tr
 
 
 def _call_operand(called: Operand, node: ast.Call, to: Translator) -> Operand:
-    choices = [called.value] if isinstance(called, Known) else tables.functions_of(called.type).values()
+    choices = [called.value] if isinstance(called, Known) else functions_of(called.type).values()
     if _is_stored(node, to) and choices and all(map(bound_calls.is_async, choices)):
         return awaitables.coroutine(bound_calls.calling(stand_ins.stand_in(called, node.func), node), to)
     if isinstance(called, Known):
         return _call(called.value, node, to)
-    if tables.functions_of(called.type):
+    if functions_of(called.type):
         return tables.call(called, node, lambda each: _call(each, node, to), to)
     advice = "Choose it with `if`, or take it from a dict of functions: `HANDLERS[kind](…)`"
     raise to.refuse(node.func, f"the function that is called must be known at compile time. {advice}")
@@ -197,6 +226,8 @@ def _table_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> 
 def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
     if called is None and _is_omitted_callback(node.func, to):
         return tables.call_none(node, to)
+    if isinstance(called, BoundMethod):
+        return _call_bound(called, node, to)
     _check_await(called, node, to)
     called = equivalent_of(called) or called
     receiver, function = getattr(called, "__self__", None), getattr(called, "__func__", called)
@@ -366,6 +397,8 @@ def _users_method(owner: Operand, method: types.FunctionType, node: ast.Call, to
     if isinstance(owner, Known):
         return functions.call_function(method, arguments_of(node, to, before=[owner]), node, to)
     functions.source_at(method, node, to)
+    if stored_functions.takes_functions(method, node, to) and not _is_overridden(kind, name):
+        return _inlined_method(owner, method, node, to)
     try:
         id = members.method_id(kind, method, to)
     except WorkflowSyntaxError:
@@ -409,7 +442,10 @@ def _needs_known_method(kind: type, name: str, node: ast.Call, to: Translator) -
         for candidate in plain_classes.candidates(kind, to):
             member = inspect.getattr_static(candidate, name)
             if isinstance(member, _METHODS):
-                functions.source_at(typing.cast(Any, getattr(member, "__func__", member)), node, to)
+                function: Any = getattr(member, "__func__", member)
+                functions.source_at(function, node, to)
+                if stored_functions.takes_functions(function, node, to):
+                    return True
                 members.method_id(candidate, member, to)
     except WorkflowSyntaxError:
         raise
@@ -521,9 +557,11 @@ def _isinstance(node: ast.Call, to: Translator) -> Operand:
 
 def _callable(node: ast.Call, to: Translator) -> Operand:
     (value,) = _exactly(1, node, to)
+    if isinstance(value, Computed) and functions_of(value.type):
+        return Computed(tree.Compare("is not", value.code, None), bool)
     if not isinstance(value, Known):
         raise to.refuse(node, "callable() needs a value that is known at compile time. Test for None instead")
-    return Known(isinstance(value.value, Closure) or callable(value.value))
+    return Known(isinstance(value.value, Closure | BoundMethod) or callable(value.value))
 
 
 def _cast(node: ast.Call, to: Translator) -> Operand:

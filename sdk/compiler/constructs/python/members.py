@@ -297,8 +297,6 @@ def _check(use: MemberUse, to: Translator) -> None:
         raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}. It has {public}")
     if owner is not None and owner in to.module.plain_classes and not hasattr(owner, use.name):
         problem = f"{owner.__name__} has no attribute {use.name!r}"
-        if use.keywords is not None and plain_classes.is_attribute(owner, use.name, to):
-            raise use.source.error(use.node, f"a run cannot keep a function in .{use.name}. {_PASS_FUNCTION}")
         raise use.source.error(use.node, f"{problem}. Assign it in __init__, or correct the name")
     if owner is not None and issubclass(owner, BaseExceptionGroup) and use.name in _OF_GROUPS:
         advice = "Catch each exception inside its coroutine, or use gather() with return_exceptions=True"
@@ -315,7 +313,6 @@ def _check(use: MemberUse, to: Translator) -> None:
     raise use.source.error(use.node, f"a workflow does not support {subject}. {advice}")
 
 
-_PASS_FUNCTION = "Make it a method, or pass the function to the method that calls it"
 _MOVE = "Move this into a @task"
 _INSTEAD: dict[str, str] = dict.fromkeys(
     ("bind", "debug", "info", "warning", "error", "critical"),

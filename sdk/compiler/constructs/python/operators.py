@@ -22,7 +22,16 @@ from konik.sdk.compiler.constructs.python.classes import class_code
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, maker_of, type_of
 from konik.sdk.compiler.translation.translator import Consumer, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
-from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic, is_immutable
+from konik.sdk.compiler.types import (
+    Annotation,
+    class_of,
+    common,
+    element_of,
+    functions_in,
+    functions_of,
+    generic,
+    is_immutable,
+)
 from konik.sdk.values.annotations import may_be_none
 
 Deferred = Callable[[], Operand]
@@ -75,7 +84,8 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     known = [each.value for each in items if isinstance(each, Known)]
     if len(known) == len(items) and not any(stars) and not all(map(to.module.is_data, known)):
         return Known(kind(known))  # Such as the classes of `except` and isinstance(), or a list of reminders.
-    pairs = list(zip(items, stars, strict=True))
+    stored = [tables.storable(item, at, to) for item, at in zip(items, nodes, strict=True)]
+    pairs = list(zip(stored, stars, strict=True))
     codes = [tree.Star(iterable_code(item, node, to)) if is_star else to.code(item, node) for item, is_star in pairs]
     hints = [element_of(type_of(item)) if is_star else type_of(item) for item, is_star in pairs]
     if kind is set:
@@ -122,7 +132,7 @@ def _(node: ast.Dict, to: Translator) -> Operand:
         with to.inspecting(node):
             return Known(dict(zip(known[::2], known[1::2], strict=True)))  # a table of functions
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
-    found = iter(operands)
+    found = (tables.storable(operand, at, to) for operand, at in zip(operands, parts, strict=True))
     pairs = [(key, next(found), next(found) if key else NONE) for key in node.keys]
     codes = [(key, to.code(first, node), to.code(second, node)) for key, first, second in pairs]
     entries = [tree.Pair(first if key else tree.Star(first), second) for key, first, second in codes]
@@ -213,6 +223,8 @@ def _(node: ast.BinOp, to: Translator) -> Operand:
             with suppress(TypeError):
                 first: Any = left.value
                 return Known(first | right.value)  # a union of classes
+    left = tables.as_value(left, node.left, to)
+    right = tables.as_value(right, node.right, to)
     symbol = binary_symbol(node.op, node, to)
     code = tree.BinaryOp(symbol, to.code(left, node.left), to.code(right, node.right))
     use_operator(symbol, left, right, node, to)
@@ -237,6 +249,8 @@ def binary_symbol(op: ast.operator, node: ast.AST, to: Translator) -> str:
 
 
 def result_type(symbol: str, left: Annotation, right: Annotation) -> Annotation:
+    if functions_in(right):
+        return common([left, right])
     classes = {class_of(left), class_of(right)}
     if classes <= {int, float, bool}:
         # The type of `**` depends on the values: `2 ** -1` is a float.
@@ -304,6 +318,9 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
             found = to.code(call_function(method, Arguments([right, left], {}), node, to), node)
             return Computed(ir.call("bool", found) if symbol == "in" else tree.UnaryOp("not", found), bool)
     right = tables.as_value(right, node, to) if symbol.endswith("in") else right
+    if functions_of(type_of(left)) or functions_of(type_of(right)):
+        left = tables.storable(left, node, to)
+        right = tables.storable(right, node, to)
     codes = [class_code(left, node, to), class_code(right, node, to)]
     use_comparison(symbol, (type_of(left), type_of(right)), codes, node, to)
     return Computed(tree.Compare(symbol, *codes), bool)
@@ -344,7 +361,7 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
     if len(operands) == 2 and (is_none(first) or to.is_static(first)):  # `callback or default`
         assert isinstance(first, Known)
         return first if to.is_true(first, node) == (word == "or") else operands[1]()
-    others = [to.conditional(each, node) for each in operands[1:]]
+    others = [_conditional(operand, node, to) for operand in operands[1:]]
     hint = common([type_of(first), *(each.type for _, each in others)])
     if not any(steps for steps, _ in others):
         codes = [to.code(first, node), *(each.code for _, each in others)]
@@ -357,12 +374,17 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
     return Computed(result, hint)
 
 
+def _conditional(operand: Deferred, node: ast.AST, to: Translator) -> tuple[ir.Block, Computed]:
+    """Like `Translator.conditional`, where the run may also choose between functions."""
+    return to.conditional(lambda: tables.storable(operand(), node, to), node)
+
+
 @expression.register
 def _(node: ast.IfExp, to: Translator) -> Operand:
     test = expression(node.test, to)
     if isinstance(test, Known):
         return expression(node.body if to.is_true(test, node.test) else node.orelse, to)
-    branches = [to.conditional(partial(expression, each, to), each) for each in (node.body, node.orelse)]
+    branches = [_conditional(partial(expression, each, to), each, to) for each in (node.body, node.orelse)]
     hint = common(each.type for _, each in branches)
     if not any(steps for steps, _ in branches):
         return Computed(tree.Choose(test.code, *(each.code for _, each in branches)), hint)

@@ -153,6 +153,11 @@ def is_attribute(kind: type, name: str, to: Translator) -> bool:
     return is_assigned or is_assigned_by(kind, name) or name in hints_of(kind)
 
 
+def holds_value(kind: type | None, name: str, to: Translator) -> bool:
+    """Whether this is an attribute of a plain class's instances, and no method."""
+    return kind is not None and kind in to.module.plain_classes and is_attribute(kind, name, to)
+
+
 def _may_assign(use: MemberUse, kind: type) -> bool:
     return isinstance(getattr(use.node, "ctx", None), ast.Store) and class_of(use.owner) in (None, *kind.__mro__)
 

@@ -5,13 +5,13 @@ import ast
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state import sharing
-from konik.sdk.compiler.constructs.common import names
+from konik.sdk.compiler.constructs.common import names, stored_functions, tables
 from konik.sdk.compiler.constructs.python import comprehensions, logs, operators
 from konik.sdk.compiler.constructs.steps import concurrency, races
 from konik.sdk.compiler.translation.masking import Path
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import MODULE_STATE, Translator, expression, statement
-from konik.sdk.compiler.types import Annotation, class_of, is_immutable, is_logger, item_of
+from konik.sdk.compiler.types import Annotation, class_of, common, functions_in, is_immutable, is_logger, item_of
 
 
 @statement.register
@@ -43,8 +43,10 @@ def _(node: ast.Assign, to: Translator) -> None:
 
 def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> None:
     operand = logs.as_value(operand, value, to)
+    if _holds_functions(node, to):
+        operand = tables.storable(operand, value, to)
     if isinstance(node, ast.Name) and to.is_static(operand):
-        bind_known(node.id, operand, node, to)
+        _bind_known(node.id, operand, node, to)
         return
     code = to.code(operand, value)
     if ir.is_lazy(code) and isinstance(node, ast.Name):
@@ -56,6 +58,15 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
     if before:  # Python evaluates the value before the target
         code = to.code(to.save(Computed(code)), value)
     to.emit(*before, tree.Assign(target, code), *after)
+
+
+def _holds_functions(target: ast.expr, to: Translator) -> bool:
+    """Whether a function that is assigned to the target becomes a value of the run."""
+    if isinstance(target, ast.Name):
+        return stored_functions.is_variable(target.id, to.context.scope.source.function, to)
+    if isinstance(target, ast.Subscript):
+        return stored_functions.is_traced(target.value, to)
+    return isinstance(target, ast.Tuple | ast.List) or stored_functions.is_traced(target, to)
 
 
 def _target(
@@ -87,7 +98,7 @@ def _target(
     return [], tree.Unpack(targets), later
 
 
-def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
+def _bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
     """Makes a name stand for an object that exists only at compile time."""
     scope = to.context.scope.owner_of(name)
     if scope is None:
@@ -95,6 +106,7 @@ def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
     # The compiler resolves the name, so it must not depend on which branch a run takes, or on when a function is
     # called.
     if scope.bindings[name] > 1 and to.context.is_conditional or scope is not to.context.scope:
+        stored_functions.require_variable(name, known, to)
         raise to.refuse(node, names.one_meaning(name))
     scope.expired.pop(name, None)
     scope.names[name] = known
@@ -120,12 +132,14 @@ def _(node: ast.AugAssign, to: Translator) -> None:
     symbol = operators.binary_symbol(node.op, node, to)
     steps_before = to.steps
     with to.collecting() as steps:
-        added = expression(node.value, to)
+        added = tables.as_value(expression(node.value, to), node.value, to)
     value, has_step, first_access = to.code(added, node.value), to.steps > steps_before, len(to.accesses)
     target: tree.Assignable
     if isinstance(node.target, ast.Name):
         before = expression(node.target, to)
+        stored_functions.require_changeable(node.target, before, to)
     else:
+        stored_functions.on_addition(node.target, type_of(added), to)
         target, before = _part(node.target, value, to)
     operators.use_operator(symbol, before, added, node, to)
     hint = operators.result_type(symbol, type_of(before), type_of(added))
@@ -187,11 +201,12 @@ def _(node: ast.If, to: Translator) -> None:
 
 @statement.register
 def _(node: ast.While, to: Translator) -> None:
-    with to.collecting(is_conditional=True) as before:
+    loops = (*to.context.loops, node)
+    with to.collecting(is_conditional=True, loops=loops) as before:
         test = operators.truth(expression(node.test, to), node.test, to)
     if before:
         to.require_thread()
-    to.emit(ir.While(test, to.nested(node.body, in_loop=True), to.nested(node.orelse), before))
+    to.emit(ir.While(test, to.nested(node.body, in_loop=True, loops=loops), to.nested(node.orelse), before))
 
 
 @statement.register
@@ -203,7 +218,7 @@ def _(node: ast.For, to: Translator) -> None:
     code, iterator, steps = names.iterable_code(iterable, node.iter, to), to.temporary(), to.steps
     accesses = len(to.accesses)
     target = names.loop_target(node.target, iterable, code, to)
-    body = to.nested(node.body, in_loop=True)
+    body = to.nested(node.body, in_loop=True, loops=(*to.context.loops, node))
     if to.steps > steps:
         code = comprehensions.resumable(code, accesses, node.iter, to)
     to.emit(ir.For(target, code, iterator, body, to.nested(node.orelse)))
@@ -237,6 +252,8 @@ def _(node: ast.Return, to: Translator) -> None:
         to.require_thread()
         if activation.result is not None:
             activation.result.type = type_of(found)
+    if len(to.context.calls) > 1 and not subject:
+        found = _returned_functions(found, node, to)
     code = to.code(found, node.value or node)
     if activation.inlined is None:
         to.emit(tree.Return(code))
@@ -249,3 +266,14 @@ def _(node: ast.Return, to: Translator) -> None:
             to.show(code, activation.returns, node, subject, "Declare its type as Masked[…]")
             to.require_thread().returned.append((code, to.refusal_at(node)))
     to.emit(ir.Return(activation.inlined))
+
+
+def _returned_functions(found: Operand, node: ast.Return, to: Translator) -> Operand:
+    """A helper that returns functions is inlined, so that the type of its result can list them."""
+    found = tables.storable(found, node.value or node, to)
+    if not functions_in(type_of(found)):
+        return found
+    to.require_thread()
+    if (result := to.context.calls[-1].result) is not None:
+        result.type = common([result.type, type_of(found)]) if functions_in(result.type) else type_of(found)
+    return found

@@ -15,16 +15,16 @@ from dataclasses import dataclass, field, replace
 
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, effects, ir
-from konik.sdk.compiler.constructs.common import fuel, names, tables
+from konik.sdk.compiler.constructs.common import fuel, names
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.stand_ins import Name, stand_in
 from konik.sdk.compiler.constructs.common.unpacked_arguments import has_unknown_keys, keyword_values, late_star
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.translation.fixed_names import is_fixed
-from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
-from konik.sdk.compiler.types import class_of, is_logger
+from konik.sdk.compiler.types import class_of, functions_of, is_logger
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
@@ -104,7 +104,7 @@ class Binder:
                 bound = {each: self._argument(each) for _, each in keywords} | {star: self._argument(unread)}
             else:
                 bound = {each: self.coroutine(each) if each in inner else self._argument(each) for each in given}
-        if isinstance(function, Name) and (table := tables.functions_of(type_of(function.operand))):
+        if isinstance(function, Name) and (table := functions_of(type_of(function.operand))):
             to.emit(tree.Do(tree.Which(to.code(function.operand, node), list(table))))  # It raises for None.
         named = [ast.copy_location(ast.keyword(name, bound[each]), each) for name, each in keywords]
         return ast.copy_location(ast.Call(function, [bound[each] for each in node.args], named), node)
@@ -130,7 +130,7 @@ class Binder:
         if not isinstance(function, Name):
             return False
         if isinstance(found := function.operand, Computed):
-            return all(map(tasks.is_task, tables.functions_of(found.type).values()))
+            return all(map(tasks.is_task, functions_of(found.type).values()))
         return tasks.is_task(found.value)
 
     def _argument(self, node: ast.expr) -> ast.expr:
@@ -277,6 +277,8 @@ def await_call(node: ast.Call, to: Translator) -> Operand:
 
 
 def is_async(called: object) -> bool:
+    if isinstance(called, BoundMethod):
+        return is_async(called.function)
     if isinstance(called, Closure):
         return isinstance(called.tree, ast.AsyncFunctionDef)
     function = called.task if isinstance(called, tasks.Configured) else called
@@ -324,7 +326,7 @@ def returns_awaitable(call: ast.Call, to: Translator) -> bool:
         case ast.Attribute(Name(operand=Computed(type=annotation)), name) if not is_logger(annotation):
             choices = [inspect.getattr_static(class_of(annotation), name, None)]
         case Name(operand=Computed(type=annotation)):
-            choices = list(tables.functions_of(annotation).values())
+            choices = list(functions_of(annotation).values())
         case ast.Attribute(Name(operand=Known(owner)), name):
             choices = [getattr(owner, name, None)]
         case Name(operand=Known(function)):
