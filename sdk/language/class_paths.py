@@ -31,7 +31,7 @@ RAISED_BY_CLUSTER: Final = {
     "json": ["JSONDecodeError"],
     "konik": """
         Aborted ChildNotStarted DeadlineReached Failure KonikError LimitExceeded NotInTime TaskException TaskFailed
-        Terminated UnreadableResult Unsupported
+        Terminated UnreadableResult UnsendableValue Unsupported
     """.split(),
     "pydantic_core": ["ValidationError"],
     "zoneinfo": ["ZoneInfoNotFoundError"],

@@ -9,6 +9,7 @@ _PARENTS: Final = {
     "Unsupported": ("BaseException",),
     "LimitExceeded": ("BaseException",),
     "UnreadableResult": ("BaseException",),
+    "UnsendableValue": ("BaseException",),
     "ArithmeticError": ("Exception",),
     "AssertionError": ("Exception",),
     "AttributeError": ("Exception",),
@@ -97,6 +98,13 @@ class Raised(Exception):
 
     def __init__(self, error: Error) -> None:
         self.error = error
+
+
+class Unsendable(Raised):
+    """The codec refuses a value for its class, with which Python would have called the function."""
+
+    def __init__(self, refusal: Raised) -> None:
+        super().__init__(refusal.error)
 
 
 def raised(name: str, *arguments: Value) -> Raised:

@@ -11,7 +11,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures, variable_types
 from konik.statemachine.programs.codec.messages import plain_message
-from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised
+from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised, Unsendable
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, LimitExceeded, Meter
 from konik.statemachine.programs.module import Expression, Module, Program
@@ -303,6 +303,8 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     try:
         return expression.type.encode(value, runtime)
     except Raised as cause:
+        if isinstance(cause, Unsendable) and version.UNSENDABLE_VALUES.is_in(runtime.language):
+            cause.error.classes = BUILT_IN_ERRORS["UnsendableValue"]
         raise _NotEncoded(cause.error) from None
     finally:
         runtime.requires_classes = False

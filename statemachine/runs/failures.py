@@ -59,6 +59,7 @@ CHILD_NOT_STARTED: Final = "ChildNotStarted"
 
 _TIMEOUT: Final = ("TimeoutError", "OSError")
 _UNREADABLE_RESULT: Final = BUILT_IN_ERRORS["UnreadableResult"]
+_UNSENDABLE_VALUE: Final = BUILT_IN_ERRORS["UnsendableValue"]
 
 
 class NodeFailed(EvaluationError):
@@ -229,8 +230,9 @@ def limit_exceeded(text: str, name: str = "VAR_ERROR") -> Failure:
     return _make(name, f"LimitExceeded: {text}", (LIMIT_EXCEEDED, "BaseException"), text)
 
 
-def is_unreadable_result(failure: Failure) -> bool:
-    return tuple(failure.classes) == _UNREADABLE_RESULT
+def is_undelivered_value(failure: Failure) -> bool:
+    """Whether a value could not travel to or from the workflow's code."""
+    return tuple(failure.classes) in (_UNREADABLE_RESULT, _UNSENDABLE_VALUE)
 
 
 def lost_result(task: str, reason: str) -> Failure:

@@ -643,6 +643,8 @@ PLAIN_CLASSES: Final = Change(9)
 """In this language version, a record can be an instance of a plain class, whose fields are unset until assigned."""
 LOST_RESULTS: Final = Change(9)
 """In this language version, a result that cannot be sent holds the code that reads it, and other code continues."""
+UNSENDABLE_VALUES: Final = Change(9)
+"""In this language version, a value whose class cannot be sent holds the run that sends it."""
 ABSENT_STARTERS: Final = Change(9)
 """In a run that a schedule has started, a form's `exclude` may have the empty name that `started_by()` gives."""
 NAIVE_DATETIMES: Final = Change(9)

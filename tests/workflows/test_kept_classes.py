@@ -235,7 +235,8 @@ def test_another_class_is_refused_when_it_is_sent():
             send()
     assert cluster.start(paint).is_held
     assert "at ['color'], a value of class Color would arrive as plain JSON" in cluster.incidents()[0].error
-    assert outcome_of(cluster.start(relay, True)).startswith("TypeError: a value of class Box would arrive")
+    assert cluster.start(relay, True).is_held
+    assert any("a value of class Box would arrive" in incident.error for incident in cluster.incidents())
     assert cluster.start(relay, False).status == "COMPLETED"
 
 

@@ -266,8 +266,6 @@ def test_the_class_of_a_library_is_not_told_to_become_a_dataclass(call):
     "body",
     [
         "return str([n, Account(n)][n - 2])",
-        "return [n, Account(n)][n - 2]",
-        "take([n, Account(n)][n - 2])",
         "return json.dumps([n, Account(n)][n - 2])",
         "a = Account(n); a.shared.append(n); return Account(n).shared",
     ],
@@ -275,6 +273,12 @@ def test_the_class_of_a_library_is_not_told_to_become_a_dataclass(call):
 def test_the_run_fails_where_the_deploy_cannot_tell(body):
     flow = flow_of(body)
     assert Cluster(flow).start(flow, 3).status == "ERROR"
+
+
+@pytest.mark.parametrize("body", ["return [n, Account(n)][n - 2]", "take([n, Account(n)][n - 2])"])
+def test_the_run_is_held_where_the_deploy_cannot_tell_that_it_sends_an_instance(body):
+    flow = flow_of(body)
+    assert Cluster(flow).start(flow, 3).is_held
 
 
 @pytest.mark.parametrize(

@@ -64,9 +64,14 @@ def flow(n: int = 1, text: str = "a") -> Any:
     """
 
 
+UNSENDABLE = ("return {'a': typed().keys()}", "return ValueError(n)")
+
+
 def outcome(body):
     flow = module_of(SOURCE + body).flow
-    return outcome_of(Cluster(flow, retries=False).start(flow))
+    cluster = Cluster(flow, retries=False)
+    run = cluster.start(flow)
+    return cluster.incidents()[0].error if run.is_held else outcome_of(run)
 
 
 @pytest.mark.slow
@@ -75,8 +80,7 @@ def outcome(body):
     [
         "kind = type(n); return f'{kind}'",
         "logging.info('%s', zip(text))",
-        "return {'a': typed().keys()}",
-        "return ValueError(n)",
+        *UNSENDABLE,
         "return f'{datetime.now(UTC):%s}'",
         "datetime.strptime(text, '%j')",
         "datetime.fromtimestamp(n)",
@@ -96,7 +100,7 @@ def test_an_unsupported_operation_is_refused_at_its_line(body):
         outcome(body)
     assert refusal.value.lineno == SOURCE.count("\n") + 1 and not refusal.value.others
     with patch.object(unsupported_operations, "check"), patch.object(sent_values, "check"):
-        assert outcome(body).startswith("Unsupported")
+        assert outcome(body).startswith("UnsendableValue" if body in UNSENDABLE else "Unsupported")
 
 
 @pytest.mark.parametrize(

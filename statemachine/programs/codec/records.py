@@ -21,7 +21,7 @@ from konik.statemachine.programs.codec.wire_type import (
     WireType,
     all_fit,
 )
-from konik.statemachine.programs.errors import Raised, type_error, unsupported, value_error
+from konik.statemachine.programs.errors import Raised, Unsendable, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.classes import PLAIN, RecordClass
@@ -245,7 +245,7 @@ class RecordType(WireType):
     @override
     def dump(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
         if self.cls.library == PLAIN:
-            raise unsupported(f"sending a {self.name} object")
+            raise Unsendable(unsupported(f"sending a {self.name} object"))
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
             return kept
         meter.spend(CONTAINER_COST + 6 * len(self.format.fields))

@@ -35,7 +35,7 @@ from konik.statemachine.programs.codec.wire_type import (
     escaped,
     refuse_envelope,
 )
-from konik.statemachine.programs.errors import Raised, type_error, unsupported
+from konik.statemachine.programs.errors import Raised, Unsendable, type_error, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values import members
@@ -230,7 +230,7 @@ class AnyType(WireType):
             return self.run_id if value.name == RUN_ID else self._opaque
         if self._list.owns(value):
             return self._list
-        raise unsupported(f"sending a {type_name(value)} object")
+        raise Unsendable(unsupported(f"sending a {type_name(value)} object"))
 
 
 def _keeps_member(value: Value, meter: Meter, dialect: Dialect) -> bool:
@@ -246,5 +246,5 @@ def _require_class(value: Value, meter: Meter) -> None:
     refuse_envelope(value)
     is_opaque = type(value) is Opaque and not loaded(value.name).startswith(RUN_ID)
     if is_opaque or type(value) in (Record, EnumMember, Deque):
-        name = type_name(value)
-        raise type_error(f"a value of class {name} would arrive as plain JSON, because its type is not declared")
+        text = f"a value of class {type_name(value)} would arrive as plain JSON, because its type is not declared"
+        raise Unsendable(type_error(text))

@@ -23,7 +23,7 @@ from konik.statemachine.programs.codec.messages import (
     message_of,
 )
 from konik.statemachine.programs.codec.tags import Tagged, bare, is_unset
-from konik.statemachine.programs.errors import Raised, type_error, value_error
+from konik.statemachine.programs.errors import Raised, Unsendable, type_error, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.kinds import Opaque, plain
@@ -252,7 +252,7 @@ def attempt[T](meter: Meter, work: Callable[..., T], *arguments: object) -> T | 
 def refuse_envelope(value: Value) -> None:
     """Takes a value that is sent to a place without a marker, whose reader would not open it."""
     if type(value) is Opaque and (name := loaded(value.name)).startswith(MARKED):
-        raise type_error(f"a {name} value would arrive as its envelope, because its type is not declared")
+        raise Unsendable(type_error(f"a {name} value would arrive as its envelope, because its type is not declared"))
 
 
 def all_fit(parts: Iterable[tuple[WireType, Value]], meter: Meter) -> bool:

@@ -7,7 +7,6 @@ import pytest
 from konik.sdk import WorkflowSyntaxError, task, workflow
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import Scan, echo
-from tests.workflows.python import outcome_of
 
 
 @task
@@ -32,7 +31,9 @@ def test_the_run_refuses_one_that_the_deploy_cannot_see(is_wrapped):
         found.append(scan)
         return show({"scans": found} if is_wrapped else found[1])
 
-    assert "would arrive as its envelope" in outcome_of(Cluster(collecting).start(collecting, b"a", is_wrapped))
+    cluster = Cluster(collecting)
+    assert cluster.start(collecting, b"a", is_wrapped).is_held
+    assert "would arrive as its envelope" in cluster.incidents()[0].error
 
 
 def test_a_client_without_the_type_gets_the_content():

@@ -80,9 +80,9 @@ def edges_for_late_undo(plan: Plan, node: NodePlan) -> list[FailureEdge]:
 def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
     """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`.
 
-    Python has no such limits and loses no result, so a clause for every exception does not prevent their holds.
+    Python has no such limits and loses no value, so a clause for every exception does not prevent their holds.
     """
-    if failures.is_unreadable_result(failure):
+    if failures.is_undelivered_value(failure):
         return False
     edges = matching(plan.programs.clauses[thread_spec].around(node), failure)
     if holds_limit(plan, failure):

@@ -14,8 +14,8 @@ After a release, `ThreadRun.is_unwinding` keeps the failure from being held agai
 * The errors of compensations and requests are not held. Neither are those in the clean-up after `fail()` or an abort.
 * An error of the workflow's own code cannot be skipped. A rescue runs the code since the last step again. If the code
   could not read that step's result, it repeats or skips the step.
-* A limit, a result that is lost or has a new member, and the call of a child that is not deployed are held also without
-  `hold_failures`. A deploy cures them.
+* A limit, a result that is lost or has a new member, a value whose class cannot be sent, and the call of a child that
+  is not deployed are held also without `hold_failures`. A deploy cures them.
 * A held handler keeps pausing the workflow, unless it has `pauses=False`.
 """
 
@@ -81,7 +81,7 @@ def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> 
 
 def _awaits_deploy(plan: Plan, node: NodePlan, failure: Failure) -> bool:
     """Returns whether only other code can cure the failure, so that every version holds it."""
-    is_of_value = flow.holds_limit(plan, failure) or failures.is_unreadable_result(failure)
+    is_of_value = flow.holds_limit(plan, failure) or failures.is_undelivered_value(failure)
     return is_of_value or placeholders.is_missing_child(node, failure)
 
 
