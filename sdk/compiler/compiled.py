@@ -23,7 +23,14 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WorkflowRetentionPolicy
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.checks import masks, module_changes, redundant_validations, sent_values, unsupported_operations
+from konik.sdk.compiler.checks import (
+    masks,
+    module_changes,
+    redundant_validations,
+    sent_values,
+    unsupported_operations,
+    untyped_results,
+)
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
 from konik.sdk.compiler.codegen import unread_values
@@ -184,6 +191,7 @@ def compile_source(
     masks.check((value for each in (source, *to.definitions.sources) for _, value in constants_read(each)), to)
     unsupported_operations.check(to)
     sent_values.check(to)
+    untyped_results.check(to)
     _keep_module_objects(to)
     assembler = Assembler(to)
     request = assembler.request(name)

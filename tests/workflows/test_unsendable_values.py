@@ -27,6 +27,9 @@ class Level(IntEnum):
 class Order:
     status: Status
 
+    def confirm(self) -> None:
+        self.status = Status.OK
+
 @dataclass
 class Parcel:
     order: Order
@@ -67,6 +70,20 @@ def book(booking: Booking) -> None: pass
 @task
 def in_java(at: datetime | None, others: list[datetime] = [], visit: Visit | None = None) -> None: ...
 
+@task
+def orders() -> list[Order]: return [Order(Status.OK)]
+
+@task
+def rows() -> list[dict]: return [{{"order": "o-1", "day": date(2027, 5, 1)}}]
+
+def context(order):
+    found = {{"id": 1}}
+    found["order"] = order
+    return found
+
+def described(order: Order, is_raw: bool) -> dict:
+    return {{"order": order if is_raw else order.status.value}}
+
 def simplify(row: dict) -> None:
     row["status"] = "ok"
 
@@ -97,6 +114,16 @@ def program(body, returns=""):
         ("restart(order, numbers, given={'order': order})", "", LOST),
         ("given['order'] = order; take(given)", "", LOST),
         ("published.throw({'order': order})", "", LOST),
+        ("for it in orders(): it.status = Status.OK; take({'order': it})", "", LOST),
+        ("for it in orders()[:5]: it.confirm(); take({'order': it})", "", LOST),
+        ("found = orders(); found[0].status = Status.OK; take({'orders': found})", "", LOST),
+        ("take([max(orders(), key=lambda it: -len(it.status.value))])", "", LOST),
+        ("take(context(order))", "", LOST),
+        ("row = {'n': 1}; row.update(order=orders()[0]); take(row)", "", LOST),
+        ("take(given | {'order': order})", "", LOST),
+        ("row = {'n': 1}; take(row); row = {'order': order}; take(row)", "", LOST),
+        ("return rows()[0].get('order').status.value", "", "no field status, because it is an untyped part"),
+        ("for row in rows(): take(row['order'].status.value)", "", "no field status"),
         ("take(asdict(order))", "", f"Status {LOST}"),
         ("take([astuple(Parcel(order))])", "", f"Status {LOST}"),
         ("return asdict(order)", " -> dict", f"Status {LOST}"),
@@ -137,6 +164,13 @@ def test_the_deploy_refuses_the_line(body, returns, message):
         "return asdict(Draft()), Model().model_dump(mode='json'), Model().model_dump(exclude={'status'})",
         "return PlainModel(status='ok').model_dump()",
         "return numbers",
+        "order.status = order.status.value if text else order.status.name; take(asdict(order)); take([order.status])",
+        "row = {'n': 1}; first = row; row = {'order': order}; take(first)",
+        "row = {'order': order}; row.update(order=1); take(row)",
+        "row = context(order); row['order'] = 1; take(row)",
+        "take(described(order, False))",
+        "row = rows()[0]; row['order'] = order; return row['order'].status.value, row['day'].year",
+        "return [row['order'].status.value for row in rows() if isinstance(row['order'], Order)]",
         "rows = [order]; rows = [it.status.value for it in rows]; return rows, [row for row in rows]",
         "found = order; found = None; return found",
         "level = Level(numbers[0]); return -level, abs(level), max(level, 5), {'a': order}.get('b', 1)",
@@ -154,3 +188,27 @@ def test_correct_code_runs(body):
     module = module_of(program(body))
     arguments = module.Order(module.Status.OK), [1]
     assert Cluster(module.flow).start(module.flow, *arguments).result == module.flow(*arguments)
+
+
+HELD = """
+try:
+    undo(take, 1)
+    found = [1]
+    for it in orders():
+        found.insert(0, {})
+    {}
+except BaseException:
+    take("caught")
+return "sent"
+"""
+
+
+@pytest.mark.parametrize("sending", ["take(found)", "published.throw({'found': found})", "return found"])
+def test_a_run_that_sends_what_the_deploy_could_not_see_is_held_until_it_is_migrated(sending):
+    old, new = (module_of(program(HELD.format(item, sending).strip())) for item in ("it", "it.status.value"))
+    cluster = Cluster(old.flow)
+    run = cluster.start(old.flow, old.Order(old.Status.OK), [])
+    (incident,) = cluster.incidents()
+    assert run.is_held and f"class Order {LOST}" in incident.error and cluster.calls == [("orders",)]
+    cluster.deploy(new.flow, migrate=True)
+    assert run.result == new.flow(new.Order(new.Status.OK), [])

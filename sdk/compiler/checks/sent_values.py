@@ -1,13 +1,15 @@
 """Refuses values that cannot leave a workflow: those that would lose their class, and naive datetimes for an instant.
 
-It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value.
+It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value,
+or was assigned just before the step. A run that sends what this check could not be sure of is held.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping, Sequence
 from enum import Enum, EnumType
 from inspect import isabstract
-from typing import Any, Final
+from itertools import chain
+from typing import Any, Final, override
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
@@ -37,17 +39,43 @@ _NAIVE_IN: Final = ("pydantic", "msgspec")
 
 
 def check(to: Translator) -> None:
-    values = Values(to)
+    values = _ValuesWithHelpers(to)
     sent = _SentValues(values, to)
+    assigned_before = _assigned_before_steps(to)
     for step in values.steps:
+        displays = assigned_before.get(id(step), {})
         for argument in step.arguments:
             if argument.field is not step.node.exit.return_content:
                 wanted = values.types.parse(argument.type)
                 needs = needs_classes(step.node, argument, to), needs_zones(step.node, argument, to)
-                for problem in sent.problems(argument.code, wanted, *needs):
+                code = argument.code
+                if isinstance(code, ir.Variable):
+                    code = displays.get(code, code)
+                for problem in sent.problems(code, wanted, *needs):
                     raise step.refuse(problem)
     for thread in to.threads:
         _check_returns(thread, values, sent, to)
+
+
+def _assigned_before_steps(to: Translator) -> dict[int, dict[ir.Variable, tree.Expression]]:
+    """By the `id` of a step, the dicts that its block has just assigned to variables, which no code has used since."""
+    found = dict[int, dict[ir.Variable, tree.Expression]]()
+    bodies = [thread.body for thread in to.threads]
+    for block in (*bodies, *(inner for outer in ir.statements_in(bodies) for inner in ir.blocks_of(outer))):
+        displays = dict[ir.Variable, tree.Expression]()
+        for statement in block:
+            if isinstance(statement, ir.Step):
+                found[id(statement)] = dict(displays)
+            if walker.contains(statement, ir.Step):  # A handler may run at a step.
+                displays.clear()
+            for variable in walker.find(statement, ir.Variable):
+                displays.pop(variable, None)
+            match statement:
+                case tree.Assign(ir.Variable() as variable, tree.DictDisplay() as display):
+                    displays[variable] = display
+                case _:
+                    pass
+    return found
 
 
 def _check_returns(thread: ir.Thread, values: Values, sent: _SentValues, to: Translator) -> None:
@@ -91,15 +119,18 @@ class Values:
         self._assigned = defaultdict[ir.Variable, list[tree.Expression]](list)
         self._assigned_items = defaultdict[ir.Variable, list[tree.Pair]](list)
         self._appended = defaultdict[ir.Variable, list[tree.Expression]](list)
-        for node in reversed([node for thread in to.threads for node in walker.walk_values(thread.body)]):
+        for thread in reversed(to.threads):
+            self._read(thread.body)
+
+    def _read(self, body: tree.Block) -> None:
+        for node in reversed(list(walker.walk_values(body))):
             match node:
                 case ir.Step():
                     self.steps.append(node)
                 case tree.Assign(ir.Variable() as variable, value) | tree.Let(ir.Variable() as variable, value):
                     self._assigned[variable].append(value)
                 case tree.Assign(tree.Item(owner, key), value):  # `+=` has saved the owner in a temporary.
-                    for variable in (x for x in self.origins(owner, None, set()) if isinstance(x, ir.Variable)):
-                        self._assigned_items[variable].append(tree.Pair(key, value))
+                    self._assign_items(owner, [tree.Pair(key, value)])
                 case tree.Assign(tree.Unpack() as target) | ir.For(target):
                     for variable in (part for part in _targets(target) if isinstance(part, ir.Variable)):
                         self._assigned[variable].append(None)  # No expression gives its value.
@@ -107,8 +138,15 @@ class Values:
                     self._appended[variable].append(value)
                 case tree.MethodCall(ir.Variable() as variable, "setdefault", [key, *default]):
                     self._assigned_items[variable].append(tree.Pair(key, default[0] if default else None))
+                case tree.MethodCall(owner, "update"):
+                    self._assign_items(owner, _updated_items(node))
                 case _:
                     pass
+
+    def _assign_items(self, owner: tree.Expression, pairs: list[tree.Pair]) -> None:
+        for origin in self.origins(owner, None, set()):
+            if isinstance(origin, ir.Variable):
+                self._assigned_items[origin] += pairs
 
     def origins(self, code: walker.Code, role: object, seen: set[tuple[int, str]]) -> Iterator[walker.Code]:
         """The expression, and those that it takes its value from. Each is visited once in a role."""
@@ -118,25 +156,41 @@ class Values:
                 continue
             seen.add(key)
             yield each
-            match ir.built(each):
-                case ir.Variable() as variable if variable not in self._inputs and len(self._assigned[variable]) == 1:
-                    pending += self._assigned[variable]
-                case ir.Sensitivity(inner) | tree.Let(_, inner) | tree.SharedConstant(_, inner):
-                    pending.append(inner)
-                case tree.Item(tree.TupleDisplay([*_, last]), -1):
-                    pending.append(last)
-                case tree.Choose(test, then, otherwise):  # The test may rule out the value of a variable that it reads.
-                    tested = walker.find(test, ir.Variable)
-                    pending += (choice for choice in (then, otherwise) if not any(choice is x for x in tested))
-                case tree.OrOp(choices):
-                    pending += choices
-                case _:
-                    pass
+            pending += self._taken_from(ir.built(each))
+
+    def _taken_from(self, code: walker.Code) -> Sequence[tree.Expression]:
+        match code:
+            case ir.Variable() if code not in self._inputs and len(self._assigned[code]) == 1:
+                return self._assigned[code]
+            case ir.Sensitivity(inner) | tree.Let(_, inner) | tree.SharedConstant(_, inner):
+                return [inner]
+            case tree.Item(tree.TupleDisplay([*_, last]), -1):
+                return [last]
+            case tree.Choose(test, then, otherwise):  # The test may rule out the value of a variable that it reads.
+                tested = walker.find(test, ir.Variable)
+                return [choice for choice in (then, otherwise) if not any(choice is x for x in tested)]
+            case tree.OrOp(choices):
+                return choices
+            case _:
+                return []
 
     def type_of(self, code: walker.Code) -> Annotation:
         if isinstance(code, ir.Variable):
             return code.type
         return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
+
+    def called_by(self, node: tree.Node) -> str:
+        """The function of the module that the node is known to call, or an empty string."""
+        match node:
+            case tree.FunctionCall(id):
+                return id
+            case tree.MethodCall(owner, name) | tree.Attribute(owner, name):
+                module = self._to.module
+                entry = module.classes.get(module.class_ids.get(class_of(self.type_of(owner)), ""), {})
+                members = entry.get("methods" if isinstance(node, tree.MethodCall) else "properties", {})
+                return str(members.get(name, ""))
+            case _:
+                return ""
 
     def items_of(self, variable: ir.Variable) -> list[tree.Pair]:
         """The items that are assigned to the variable's object, if it has only one."""
@@ -161,6 +215,37 @@ class Values:
         return len(keys) == 1 or (all(map(ir.is_literal, keys)) and len(set(keys)) == len(keys))
 
 
+class _ValuesWithHelpers(Values):
+    """Also follows a value out of a helper with one `return`, and into a helper that is called in one place."""
+
+    def __init__(self, to: Translator) -> None:
+        self._returned = dict[str, tree.Expression]()
+        super().__init__(to)
+        calls = defaultdict[str, list[tree.Node]](list)
+        for node in walker.walk(to.bodies()):
+            for id in to.masking.called(node):
+                calls[id].append(node)
+        returned = dict[str, tree.Expression]()
+        for id, function in to.module.functions.items():
+            returns = walker.find(function.body, tree.Return)
+            # A flag or a test of a class may rule out a part of the helper for these calls.
+            has_flag = function.defaults or any(map(_passes_flag, calls[id]))
+            if len(returns) != 1 or has_flag or any(map(_tests_class, walker.walk(function.body))):
+                continue
+            returned[id] = returns[0].value
+            for variable in set(walker.find(function.body, ir.Variable)):
+                if variable.name in function.parameters:
+                    self._assigned[variable] += [_argument_of(call, variable.name) for call in calls[id]] or [None]
+            self._read(function.body)
+        self._returned = returned  # Only now, because an item that one caller assigns is not in every result.
+
+    @override
+    def _taken_from(self, code: walker.Code) -> Sequence[tree.Expression]:
+        if isinstance(code, tree.FunctionCall | tree.MethodCall) and (id := self.called_by(code)) in self._returned:
+            return [self._returned[id]]
+        return super()._taken_from(code)
+
+
 class _SentValues:
     """Code can correct a value before it sends it, as in `row["status"] = row["status"].value`."""
 
@@ -169,8 +254,11 @@ class _SentValues:
         self._masking = to.masking
         self._plain_losses = {lost_class(kind): kind for kind in to.module.plain_classes}
         """No declared type helps a plain class, so its loss gets other advice."""
+        targets = [target for node in walker.walk(to.bodies()) for target in _changed_targets(node)]
+        self._assigned_fields = {target.name for target in targets if isinstance(target, tree.Attribute)}
+        """Assigning to a field changes neither the class of its object nor the items of a list that holds that."""
         self._edited = self._changed(to, with_initial=True)
-        """The variables whose objects may have lost a part."""
+        """The variables whose objects may have lost a part, other than by an assignment to a field."""
         self._reassigned = self._changed(to, with_initial=False)
         """Those of them that may also have lost an item that the code has assigned."""
 
@@ -180,8 +268,10 @@ class _SentValues:
             match node:
                 case tree.Assign(tree.Item(ir.Variable() as variable)):
                     owners += [] if self._values.has_distinct_keys(variable, with_initial=with_initial) else [variable]
-                case tree.Assign(target) | tree.Delete(target):
-                    owners += (part.owner for part in _targets(target) if isinstance(part, tree.Item | tree.Attribute))
+                case tree.MethodCall(ir.Variable() as variable, "update") if _updated_items(node):
+                    owners += [] if self._values.has_distinct_keys(variable, with_initial=with_initial) else [variable]
+                case tree.Assign() | tree.Delete():
+                    owners += (part.owner for part in _changed_targets(node) if isinstance(part, tree.Item))
                 case tree.MethodCall(owner, name) if name in _REMOVING:
                     owners.append(owner)
                 case tree.InPlaceOp(operator, owner) if operator != "+":
@@ -189,7 +279,8 @@ class _SentValues:
                 case _:
                     pass
             for id, given in to.masking.bound_calls(node):
-                owners += (given[name] for name in to.module.mutated.get(id, set()) & given.keys())
+                if not _changes_only_fields(to.module.functions[id].body, to):
+                    owners += (given[name] for name in to.module.mutated.get(id, set()) & given.keys())
         return set(to.masking.changed_by(tree.TupleDisplay(owners)))
 
     def problems(self, code: walker.Code, wanted: Type, needs_classes: bool, needs_zones: bool) -> Iterator[str]:
@@ -210,6 +301,8 @@ class _SentValues:
             yield from (ir.NO_TIME_ZONE for origin in origins if ir.is_naive_datetime(ir.built(origin)))
             return
         is_edited = any(origin in self._edited for origin in origins if isinstance(origin, ir.Variable))
+        # The caller may have replaced an item that a helper has assigned.
+        keeps_items = not any(isinstance(origin, tree.Node) and self._values.called_by(origin) for origin in origins)
         allows_naive = isinstance(wanted, RecordRef) and self._values.types.classes[wanted.id].library in _NAIVE_IN
         key, item = parts_of(wanted)
         for origin in origins:
@@ -221,7 +314,7 @@ class _SentValues:
                 yield from losses
             pairs = self._pairs(origin, wanted)
             parts: list[tuple[walker.Code, Type]] = [(pair.key, key) for pair in pairs]
-            if not is_edited or (isinstance(origin, ir.Variable) and origin not in self._reassigned):
+            if not is_edited or (keeps_items and isinstance(origin, ir.Variable) and origin not in self._reassigned):
                 parts += ((pair.value, item) for pair in pairs)
             if not is_edited:
                 yield from self._losses_inside(origin, wanted)
@@ -240,14 +333,19 @@ class _SentValues:
             return True
         if isinstance(code, ir.Variable) and code.is_annotated and is_record(class_of(code.type)):
             return True
-        variables = walker.closure(walker.find(code, ir.Variable), self._sources)
-        values = [code, *(value for variable in variables for value in self._masking.values_of(variable))]
+        variables = walker.closure(_variables_of(code), lambda variable: _variables_of(self._values_of(variable)))
         if any(variable in self._edited or _has_several_types(variable) for variable in variables):
             return False
-        return not any(map(_may_change_type, walker.walk(values)))
+        nodes = list(walker.walk([code, *map(self._values_of, variables)], descend=_passes_on_types))
+        if any(isinstance(node, tree.Attribute) and node.name in self._assigned_fields for node in nodes):
+            return False
+        is_item = is_record(class_of(self._values.type_of(code)))
+        return not any(_may_change_type(node) and not (is_item and _selects_items(node)) for node in nodes)
 
-    def _sources(self, variable: ir.Variable) -> list[ir.Variable]:
-        return walker.find(self._masking.values_of(variable), ir.Variable)
+    def _values_of(self, variable: ir.Variable) -> list[walker.Code]:
+        """The expressions that are assigned to the variable, or stored among the items of its object."""
+        flows = chain(self._masking.assignments, self._masking.mutations)
+        return [flow.value for flow in flows if flow.variable is variable and not flow.is_quoted and not flow.field]
 
     def _losses_inside(self, code: walker.Code, wanted: Type) -> Iterator[str]:
         """For a constant or a dumped record, whose parts are no expressions."""
@@ -265,7 +363,7 @@ class _SentValues:
                 pass
 
     def _losses_of_dump(self, record: tree.Expression) -> Iterator[str]:
-        enums = _enums_in(class_of(self._values.type_of(record)), ())
+        enums = _enums_in(class_of(self._values.type_of(record)), (), self._assigned_fields)
         return (lost_class(kind) for kind in enums if not is_kept(kind))
 
     def _pairs(self, code: walker.Code, wanted: Type) -> list[tree.Pair]:
@@ -290,10 +388,13 @@ class _SentValues:
                 return [(element, item) for element in self._values.appended_to(variable)]
             case tree.BuiltInCall("dict", _, keywords), _:
                 return [(element, item) for element in keywords.values()]
+            case tree.BinaryOp("|", _, right), "any" | DictOf():
+                return [(right, wanted)] if isinstance(ir.built(right), tree.DictDisplay) else []
             case tree.Comprehension(kind, element), _ if kind != "dict":
                 return [(element, item)]
             case _, RecordRef(id) if wanted == RecordRef(id):  # It has no type arguments and no subclasses.
-                given, fields = fields_set_by(code), self._values.types.classes[id].fields
+                given = {name: part for name, part in fields_set_by(code).items() if name not in self._assigned_fields}
+                fields = self._values.types.classes[id].fields
                 return [(given[field.python_name], field.type) for field in fields if field.python_name in given]
             case _:
                 return []
@@ -341,13 +442,13 @@ def _losses_of_type(annotation: Annotation, wanted: Type) -> Iterator[str]:
         yield from _losses_of_type(element_of(annotation), item)
 
 
-def _enums_in(kind: Any, outer: tuple[type, ...]) -> Iterator[type]:
-    """The enums of which each dump of the record has a member."""
+def _enums_in(kind: Any, outer: tuple[type, ...], assigned: Container[str]) -> Iterator[type]:
+    """The enums of which each dump of the record has a member. The `assigned` fields may have other values."""
     if not is_record(kind) or kind in outer or getattr(kind, "model_config", {}).get("use_enum_values"):
         return
     for field in record_of(kind).fields.values():
-        if (inner := class_of(field.type)) is not None and not may_be_none(field.type):
-            yield from [inner] if issubclass(inner, Enum) else _enums_in(inner, (*outer, kind))
+        if (inner := class_of(field.type)) is not None and not may_be_none(field.type) and field.name not in assigned:
+            yield from [inner] if issubclass(inner, Enum) else _enums_in(inner, (*outer, kind), assigned)
 
 
 def _targets(target: tree.Assignable) -> list[tree.Assignable]:
@@ -358,6 +459,69 @@ def _targets(target: tree.Assignable) -> list[tree.Assignable]:
             return _targets(inner)
         case _:
             return [target]
+
+
+def _changed_targets(node: tree.Node) -> list[tree.Assignable]:
+    return _targets(node.target) if isinstance(node, tree.Assign | tree.Delete) else []
+
+
+def _changes_only_fields(body: tree.Block, to: Translator) -> bool:
+    """Whether a function removes or replaces no item, and calls no other function that might."""
+    for node in walker.walk(body):
+        is_removal = isinstance(node, tree.MethodCall) and node.name in _REMOVING
+        is_in_place = isinstance(node, tree.InPlaceOp) and node.operator not in ("+", "-")
+        has_item = any(isinstance(target, tree.Item) for target in _changed_targets(node))
+        if is_removal or is_in_place or has_item or any(map(to.module.mutated.get, to.masking.called(node))):
+            return False
+    return True
+
+
+def _updated_items(call: tree.MethodCall) -> list[tree.Pair]:
+    """The items that a dict's `update` assigns. It is empty unless the call lists them all."""
+    pairs = [tree.Pair(name, value) for name, value in call.keywords.items()]
+    match [ir.built(argument) for argument in call.arguments]:
+        case []:
+            return pairs
+        case [tree.DictDisplay(listed)] if all(ir.is_literal(pair.key) for pair in listed):
+            return [*listed, *pairs]
+        case _:
+            return []
+
+
+def _argument_of(call: tree.Node, parameter: str) -> tree.Expression:
+    """Returns None if no expression is known to give the parameter its value."""
+    return call.keywords.get(parameter) if isinstance(call, tree.FunctionCall) else None
+
+
+def _passes_flag(call: tree.Node) -> bool:
+    if not isinstance(call, tree.FunctionCall | tree.MethodCall):
+        return False
+    return any(map(ir.is_literal, (*call.arguments, *call.keywords.values())))
+
+
+def _tests_class(node: tree.Node) -> bool:
+    return isinstance(node, tree.IsInstance) or ir.is_class(node)
+
+
+def _variables_of(code: walker.Code) -> list[ir.Variable]:
+    """The variables whose types may have given the expression its own."""
+    return [node for node in walker.walk(code, descend=_passes_on_types) if isinstance(node, ir.Variable)]
+
+
+def _passes_on_types(node: tree.Node) -> bool:
+    """A sort key or a filter only chooses among the items."""
+    return not isinstance(node, tree.LambdaExpression | tree.Compare)
+
+
+def _selects_items(node: tree.Node) -> bool:
+    """Whether the operation has no default, and takes the items of a collection as they are."""
+    match node:
+        case tree.SliceIndex() | tree.MethodCall(_, "get", [_]):
+            return True
+        case tree.BuiltInCall("max" | "min", [_], keywords):
+            return "default" not in keywords
+        case _:
+            return False
 
 
 def _has_several_types(variable: ir.Variable) -> bool:

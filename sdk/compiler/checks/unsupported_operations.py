@@ -53,7 +53,7 @@ def check(to: Translator) -> None:
                     raise _nearest_refusal(node, refuse, to)(problem)
             for problem in closed.problems(node):
                 raise _nearest_refusal(node, refuse, to)(problem)
-            if (function := to.module.functions.get(id := _called(node, values, to))) is not None:
+            if (function := to.module.functions.get(id := values.called_by(node))) is not None:
                 given = values.of_call(node, function)
                 pending += [] if (id, repr(given)) in reached else [(function.body, given, refuse)]
                 reached.add((id, repr(given)))
@@ -75,18 +75,6 @@ def _replaced(part: object, operand: tree.Node, text: str) -> object:
     if isinstance(part, dict):
         return {name: _replaced(item, operand, text) for name, item in part.items()}
     return text if part is operand else part
-
-
-def _called(node: tree.Node, values: Values, to: Translator) -> str:
-    """The function of the module that the node is known to call, or an empty string."""
-    match node:
-        case tree.FunctionCall(id):
-            return id
-        case tree.MethodCall(owner, name) | tree.Attribute(owner, name):
-            entry = to.module.classes.get(to.module.class_ids.get(class_of(values.type_of(owner)), ""), {})
-            return str(entry.get("methods" if isinstance(node, tree.MethodCall) else "properties", {}).get(name, ""))
-        case _:
-            return ""
 
 
 def _nearest_refusal(node: tree.Node, otherwise: Refuse, to: Translator) -> Refuse:
@@ -193,7 +181,7 @@ def _of_codecs(arguments: list[tree.Expression]) -> Iterator[str]:
 
 def _of_models(node: tree.Node, values: Values, to: Translator) -> Iterator[str]:
     match node:
-        case tree.MethodCall(owner, "model_dump" | "model_dump_json", _, named) if not _called(node, values, to):
+        case tree.MethodCall(owner, "model_dump" | "model_dump_json", _, named) if not values.called_by(node):
             if model := _model_of(owner, values):
                 yield from _of_dump(model, named, to)
         case tree.BuiltInCall(name, [value]) if name in _ITERATING:
