@@ -541,7 +541,7 @@ class EncodeLoosely(Encode, tag="encode loosely"):
 
 
 class EncodeWithZones(EncodeLoosely, tag="encode with zones"):
-    """The same for a reader that takes each datetime for an instant, such as a wait or a worker in Java."""
+    """The same for a reader that takes each TIMESTAMP for an instant, such as a wait or a worker in Java."""
 
 
 class FunctionDefinition(Form):

@@ -148,7 +148,7 @@ class Meter:
         self.requires_classes = False
         """Whether the codec refuses to write a value whose class the receiver could not restore."""
         self.requires_zones = False
-        """Whether the codec refuses to write a naive datetime, because the receiver needs an instant."""
+        """Whether the codec refuses to write a naive datetime as a TIMESTAMP, because the receiver needs an instant."""
         self.search_indexes: dict[HeapObject, SearchIndex] = {}
 
     @property

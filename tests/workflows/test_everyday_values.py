@@ -99,7 +99,7 @@ def test_an_event_can_be_a_naive_datetime():
 
 
 @task
-def in_java(row: Row) -> None: ...
+def in_java(at: datetime | None, rows: list[Row]) -> None: ...
 
 
 @workflow
@@ -109,18 +109,26 @@ def needs_instant(at: datetime, reader: str) -> None:
     elif reader == "timeout":
         with suppress(TimeoutError):
             arrived.wait("key", timeout=at)
+    elif reader == "declared task":
+        in_java(at, [])
     else:
-        in_java(Row(at))
+        in_java(None, [Row(at)])
 
 
 @pytest.mark.parametrize("reader", ["sleep", "timeout", "declared task"])
 def test_a_wait_and_a_declared_task_need_a_time_zone(reader):
     cluster = Cluster(needs_instant)
-    cluster.replace(in_java, lambda row: None)
+    cluster.replace(in_java, lambda at, rows: None)
     assert "no time zone" in outcome_of(cluster.start(needs_instant, NAIVE, reader))
     aware = cluster.start(needs_instant, cluster.now, reader)
     cluster.skip(timedelta(seconds=1))
     assert aware.status == "COMPLETED"
+
+
+def test_a_declared_task_gets_a_naive_datetime_in_json():
+    cluster = Cluster(needs_instant)
+    assert cluster.start(needs_instant, NAIVE, "rows").status == "COMPLETED"
+    assert cluster.calls == [("in-java", None, [Row(NAIVE)])]
 
 
 def test_a_builder_workflow_is_sent_no_naive_datetime():

@@ -42,6 +42,11 @@ class Draft:
 class Visit:
     at: datetime
 
+@struct
+@dataclass
+class Stay:
+    at: datetime
+
 class Model(BaseModel):
     status: Status = Status.OK
 
@@ -68,7 +73,7 @@ def remind(at: datetime | None, others: list[datetime] = [], visit: Visit | None
 def book(booking: Booking) -> None: pass
 
 @task
-def in_java(at: datetime | None, others: list[datetime] = [], visit: Visit | None = None) -> None: ...
+def in_java(at: datetime | None, others: list = [], visit: Visit | None = None, stay: Stay | None = None) -> None: ...
 
 @task
 def orders() -> list[Order]: return [Order(Status.OK)]
@@ -129,8 +134,8 @@ def program(body, returns=""):
         ("return asdict(order)", " -> dict", f"Status {LOST}"),
         ("return Model().model_dump()", " -> dict", f"Status {LOST}"),
         ("in_java(NAIVE)", "", NAIVE),
-        ("at = datetime.strptime(text, '%Y-%m-%d')\nin_java(None, [at])", "", NAIVE),
-        ("in_java(None, visit=Visit(datetime.combine(date(2027, 5, 1), time(9))))", "", NAIVE),
+        ("at = datetime.strptime(text, '%Y-%m-%d')\nin_java(at)", "", NAIVE),
+        ("in_java(None, stay=Stay(datetime.combine(date(2027, 5, 1), time(9))))", "", NAIVE),
         ("in_java(datetime(2027, 5, 1))", "", NAIVE),
         ("ask(Draft, group='')", "", "the form's group is empty"),
         ("ask(Draft, user=' ', group='g')", "", "the form's user is empty"),
@@ -177,6 +182,7 @@ def test_the_deploy_refuses_the_line(body, returns, message):
         "return [[order], [1]][1], [order][:0]",
         "book(Booking(at=datetime(2027, 5, 1))); return datetime(2027, 5, 1, tzinfo=UTC), [NAIVE]",
         "remind(NAIVE, [datetime(2027, 5, 1)], Visit(NAIVE))",
+        "in_java(None, [datetime(2027, 5, 1)], Visit(NAIVE))",
         "at = NAIVE; at = at.replace(tzinfo=UTC); remind(at)",
         "at = NAIVE; at, _ = at.replace(tzinfo=UTC), 1; remind(at)",
         "at = NAIVE; remind(at if at.tzinfo else at.replace(tzinfo=UTC))",

@@ -34,8 +34,6 @@ _CANNOT_TRAVEL: Final = (
     "cannot leave the workflow, because its class declares no fields. Send its attributes, or make the class a "
     "@dataclass without its own __init__"
 )
-_NAIVE_IN: Final = ("pydantic", "msgspec")
-"""The libraries whose classes can send a datetime without a time zone."""
 
 
 def check(to: Translator) -> None:
@@ -105,7 +103,7 @@ def needs_classes(node: Node, argument: ir.Argument, to: Translator) -> bool:
 
 
 def needs_zones(node: Node, argument: ir.Argument, to: Translator) -> bool:
-    """Whether the argument's reader takes a datetime for an instant: the cluster, or a program that is not Python's."""
+    """Whether the argument's reader takes a TIMESTAMP for an instant: the cluster, or a program that is not Python's."""
     if any(argument.field is time for time in (node.timeout, node.deadline, node.sleep.timestamp, node.user_task.due)):
         return True
     return argument.field is not node.user_task.shown and not needs_classes(node, argument, to)
@@ -303,7 +301,8 @@ class _SentValues:
         is_edited = any(origin in self._edited for origin in origins if isinstance(origin, ir.Variable))
         # The caller may have replaced an item that a helper has assigned.
         keeps_items = not any(isinstance(origin, tree.Node) and self._values.called_by(origin) for origin in origins)
-        allows_naive = isinstance(wanted, RecordRef) and self._values.types.classes[wanted.id].library in _NAIVE_IN
+        # In JSON a datetime is a string, which needs no offset. In a struct it is a TIMESTAMP.
+        is_json = not (isinstance(wanted, RecordRef) and self._values.types.classes[wanted.id].struct)
         key, item = parts_of(wanted)
         for origin in origins:
             annotation = self._values.type_of(origin)
@@ -321,7 +320,7 @@ class _SentValues:
                 parts += self._parts(origin, wanted)
             for part, declared in parts:
                 found = self._problems(part, declared, seen)
-                yield from (problem for problem in found if problem != ir.NO_TIME_ZONE or not allows_naive)
+                yield from (problem for problem in found if problem != ir.NO_TIME_ZONE or not is_json)
 
     def _has_one_type(self, code: walker.Code) -> bool:
         """Assigning to the attributes of an object does not change its class."""

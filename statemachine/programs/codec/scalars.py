@@ -338,7 +338,8 @@ class DatetimeType(ScalarType):
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(80 if dialect in NATIVE else 40)
         is_naive = value.tzinfo is None and dialect not in LIBRARY
-        if is_naive and (meter.requires_zones or not version.NAIVE_DATETIMES.is_in(meter.language)):
+        needs_zone = meter.requires_zones and dialect in NATIVE
+        if is_naive and (needs_zone or not version.NAIVE_DATETIMES.is_in(meter.language)):
             raise value_error("the datetime has no time zone; give it one, such as UTC")
         if dialect in NATIVE:
             return times.with_tags(value, value, meter)
