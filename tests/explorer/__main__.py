@@ -27,6 +27,7 @@ from tests.explorer import (
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
 CLUSTERS |= {each.__name__: each for each in (failure_holds.Holding, delays.Delaying, delays.DelayingInTwoPartitions)}
+CLUSTERS["Losing"] = failure_holds.Losing
 CLUSTERS["InBulk"] = bulk_jobs.InBulk
 CLUSTERS["Requested"] = requesters.Requested
 CLUSTERS |= {each.__name__: each for each in (clusters.Erasing, clusters.ErasingInTwoPartitions)}

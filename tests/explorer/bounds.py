@@ -8,7 +8,7 @@ from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import Erasing, ErasingInTwoPartitions, SmallBatches, TwoPartitions
 from tests.explorer.delays import Delaying, DelayingInTwoPartitions
 from tests.explorer.exchanges import Exchanging
-from tests.explorer.failure_holds import Holding
+from tests.explorer.failure_holds import Holding, Losing
 from tests.explorer.mixed import Mixed
 from tests.explorer.permits import Limited, Locking
 from tests.explorer.requesters import Requested
@@ -38,6 +38,7 @@ QUICK = (
     Sampled(range(30, 32), TwoPartitions, walks=4),
     Sampled(range(40, 42), SmallBatches, walks=4),
     Sampled(range(50, 52), Holding, walks=4),
+    Sampled(range(50, 52), Losing, walks=4),
     Sampled(range(110, 112), InBulk, walks=4),
     Sampled(range(350, 352), Requested, walks=3),
     Sampled(range(120, 121), Erasing, walks=3),
@@ -73,6 +74,7 @@ FRESH = (
     Sampled(_seeds(200, 250), TwoPartitions),
     Sampled(_seeds(250, 300), SmallBatches),
     Sampled(_seeds(300, 360), Holding),
+    Sampled(_seeds(300, 320), Losing),
     Sampled(_seeds(360, 380), InBulk),
     Sampled(_seeds(3500, 3520), Requested),
     Limited(Sampled(_seeds(380, 382), Erasing)),

@@ -66,6 +66,7 @@ class OnePartition:
     limits = LIMITS
     run_id, key = "run", "key"
     is_connected = True
+    loses_results = False
 
     def __init__(self, program):
         self.program = program

@@ -6,7 +6,8 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest
-from konik.api.pb.runs_pb2 import FailWfRunRequest
+from konik.api.pb.runs_pb2 import FailWfRunRequest, SupplyResultRequest
+from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.testing.engine import Refused
 from tests.explorer.clusters import OnePartition
@@ -22,6 +23,12 @@ class Holding(OnePartition):
             for each in version.workflows:
                 each.request.retention_policy.seconds_holding_failures = HOLD_S
         super().__init__(program)
+
+
+class Losing(Holding):
+    """A plain task loses its result where it would fail."""
+
+    loses_results = True
 
 
 def _run_of(step, ledger):
@@ -56,6 +63,26 @@ class SkipHeld(RetryHeld):
     @staticmethod
     def is_possible(ledger):
         return bool(ledger.held_steps) and ledger.held_steps[0].kind == "task"
+
+
+class SupplyHeld(Decision):
+    """The laws take the supplied result for that of the call's last attempt."""
+
+    @staticmethod
+    def is_possible(ledger):
+        return any(map(_has_lost_result, ledger.held_steps[:1]))
+
+    def apply(self, ledger, cluster):
+        last = ledger.attempts_of(ledger.held_steps[0].call)[-1]
+        id = ScheduledTask.FromString(last.scheduled).task_run_id
+        cluster.call("SupplyResult", SupplyResultRequest(task_run_id=id, result={"str": last.call}), Empty)
+        supplied = last._replace(has_succeeded=True)
+        return ledger._replace(attempts=tuple(supplied if each is last else each for each in ledger.attempts))
+
+
+def _has_lost_result(step):
+    is_lost = step.kind == "task" and step.outcome.exception == "UnreadableResult"
+    return is_lost and step.outcome.text.endswith(step.call)
 
 
 class LetFail(Decision):

@@ -11,7 +11,7 @@ from unittest.mock import patch
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS, LHErrorType
+from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_OUTPUT_SERDE_ERROR, TASK_SUCCESS, LHErrorType
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, UserTaskRunId, WfRunId
@@ -28,6 +28,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, PutRequestRequest, TerminateWfRunRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.task_run_pb2 import LHTaskError
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -408,6 +409,9 @@ class Report(Stimulus, is_abstract=True):
             report = deferring_report(attempt)
         else:
             report = _plain_report(scheduled, attempt.call, self.succeeds)
+        if cluster.loses_results and attempt.task == library.work.name and not self.succeeds:
+            report.status = TASK_OUTPUT_SERDE_ERROR
+            report.error.CopyFrom(LHTaskError(message=attempt.call, is_result_lost=True))
         if self.backs_off:
             report.retry_after.CopyFrom(reports.raised(RetryAfter(library.BACKOFF_S, close=library.slot)).retry_after)
         with suppress(Refused):  # A worker logs that, and continues.

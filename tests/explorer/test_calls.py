@@ -11,6 +11,7 @@ SCRIPTS = {
     "rescue-of-checkpoints": "[RetriedTask()], [Start(), Fail(0), Time(), Fail(0), Rescue(), Fail(0), Time()]",
     "rescue-of-a-sibling": "[Parallel([Task()], [Task()])], [Start(), Fail(0), Fail(0), Rescue()]",
     "rescue-of-a-child": "[Child([Task()])], [Start(), Fail(0), Rescue()]",
+    "supplied-before-an-abort": "[Task()], [Start(), Fail(0), Pause(), SupplyHeld(), Abort()], Losing",
     "late-report": "[Task()], [Start(), TimeOut(), Rescue(), ReportLate()]",
     "deleted": "[Task()], [Start(), DeleteAndStart()]",
     "replaced-form": "[Form()], [Start(), Replace(), Time()]",

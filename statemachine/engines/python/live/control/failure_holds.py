@@ -15,7 +15,7 @@ After a release, `ThreadRun.is_unwinding` keeps the failure from being held agai
 * An error of the workflow's own code cannot be skipped. A rescue runs the code since the last step again. If the code
   could not read that step's result, it repeats or skips the step.
 * A limit, a result that is lost or has a new member, a value whose class cannot be sent, and the call of a child that
-  is not deployed are held also without `hold_failures`. A deploy cures them.
+  is not deployed are held also without `hold_failures`. A deploy cures them. Such a result is held in a request too.
 * A held handler keeps pausing the workflow, unless it has `pauses=False`.
 """
 
@@ -91,6 +91,8 @@ def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure
     The failure of a handler is raised where thread 0 stands. That of a request is its reply. An asyncio task may
     never be awaited, so its failure counts as caught until it is about to end the task's thread.
     """
+    if failures.is_unreadable_result(failure):
+        return False  # As a reply, it would report a failure for work that is done.
     if _is_task_error(run, thread, failure) and not flow.deferring_edge(
         run.plan, thread.thread_spec_name, node, failure
     ):

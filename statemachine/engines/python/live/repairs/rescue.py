@@ -9,7 +9,7 @@ A thread that holds its failure (`control/failure_holds.py`) has not ended, and 
 
 from collections.abc import Iterator
 
-from konik.api.pb.enums_pb2 import ERROR, RUNNING
+from konik.api.pb.enums_pb2 import ERROR, RUNNING, TASK_SUCCESS
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
@@ -21,10 +21,10 @@ from konik.statemachine.engines.python.live.control import abort, deadline, fail
 from konik.statemachine.engines.python.live.history import pruning
 from konik.statemachine.engines.python.live.repairs import continuations, unread_outputs
 from konik.statemachine.engines.python.live.scheduling import threads, wakeups
-from konik.statemachine.engines.python.live.steps import child_wf, group
+from konik.statemachine.engines.python.live.steps import child_wf, group, task
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import node_type, repairs, run_actions, wf_runs
+from konik.statemachine.runs import failures, node_type, repairs, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, holds, membership
 from konik.statemachine.runs.node_type import At, at_node
@@ -301,7 +301,7 @@ def _revive(at: At, *, skip: bool) -> None:
         pass  # The step or its event has been deleted since, so the thread fails again.
     elif skip:
         _skip(at)
-    elif node_run.keeps_result:
+    elif node_run.keeps_result or _has_supplied_result(at):
         _reopen(at, "keeps_result")
     elif node_run.start_multiple_threads.HasField("group") or node_run.HasField("wait_for_child_wf"):
         _wait_again(at)
@@ -312,6 +312,13 @@ def _revive(at: At, *, skip: bool) -> None:
         for each in _aborted_handlers(run):
             revive(run, each)
         run.wf_run.ClearField("aborted_handlers")
+
+
+def _has_supplied_result(at: At) -> bool:
+    """Such a step has succeeded. Starting it again would drop the result for an abort, a deadline or a `set`."""
+    if at.plan.kind != Kind.TASK or not any(map(failures.is_unreadable_result, at.node_run.failures)):
+        return False
+    return at.node_run.task.HasField("task_run_id") and task.task_of(at).task_run.status == TASK_SUCCESS
 
 
 def _reopen_thread(run: Run, thread: ThreadRun) -> None:
