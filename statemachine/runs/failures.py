@@ -230,6 +230,10 @@ def limit_exceeded(text: str, name: str = "VAR_ERROR") -> Failure:
     return _make(name, f"LimitExceeded: {text}", (LIMIT_EXCEEDED, "BaseException"), text)
 
 
+def is_unreadable_result(failure: Failure) -> bool:
+    return tuple(failure.classes) == _UNREADABLE_RESULT
+
+
 def is_undelivered_value(failure: Failure) -> bool:
     """Whether a value could not travel to or from the workflow's code."""
     return tuple(failure.classes) in (_UNREADABLE_RESULT, _UNSENDABLE_VALUE)
