@@ -46,7 +46,7 @@ FUNCTIONS = _table("""
     itertools.takewhile itertools.tee itertools.zip_longest(fillvalue)
     copy.replace(*) frozendict(*) konik.digest konik.from_base konik.percent_encode konik.to_base
     konik.is_guest_answer
-    konik.started_by
+    konik.started_by pathlib.Path pathlib.PosixPath pathlib.PurePath pathlib.PurePosixPath
 """)
 
 RUNNING_CODE = frozenset(
@@ -65,7 +65,12 @@ WRAPPING = frozenset(
 )
 """The functions whose iterators a run can store if it can store their arguments, which they read on demand."""
 
-METHODS = _table("""
+PATH_METHODS = _table("""
+    as_posix is_absolute is_relative_to(other) joinpath relative_to(other) with_name(name) with_stem(stem)
+    with_suffix(suffix)
+""")
+
+METHODS = PATH_METHODS | _table("""
     capitalize casefold center count decode(encoding,errors) encode(encoding,errors) endswith find format(*) hex index
     isalnum isalpha isascii isdecimal isdigit islower isnumeric isspace istitle isupper join ljust lower lstrip
     partition removeprefix removesuffix replace(day,fold,hour,microsecond,minute,month,second,tzinfo,year) rfind rindex
@@ -79,7 +84,9 @@ METHODS = _table("""
     _replace(*) model_dump_json(indent) appendleft extendleft popleft rotate tzname
 """)
 
-ATTRIBUTES = frozenset(
+PATH_ATTRIBUTES = frozenset("name parent parents parts stem suffix suffixes".split())
+
+ATTRIBUTES = PATH_ATTRIBUTES | frozenset(
     """
     __cause__ __class__ __name__ args content day days fold hex hour int microsecond microseconds message minute month
     name second seconds start step stop tzinfo value version week weekday year key maxlen
@@ -91,6 +98,6 @@ TYPES = frozenset(
     NoneType bool bytes collections.Counter collections.defaultdict datetime.date datetime.datetime datetime.time
     datetime.timedelta datetime.timezone decimal.Decimal dict enum.Enum float frozenset int list object range set str
     tuple uuid.UUID collections.abc.Mapping collections.abc.Sequence collections.deque zoneinfo.ZoneInfo
-    frozendict
+    frozendict os.PathLike pathlib.Path pathlib.PurePath
     """.split()
 )

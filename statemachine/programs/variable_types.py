@@ -18,6 +18,7 @@ from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.operations import deques
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, TableFunction, Tuple, Zone
 from konik.statemachine.programs.values.mappings import Counter, Dict, FrozenSet, HashTable, Set
@@ -93,7 +94,7 @@ def _describe(runtime: Runtime, value: Value, depth: int) -> Any:
     if isinstance(value, Record | EnumMember):
         return ["record" if kind is Record else "enum", value.cls.id]
     if isinstance(value, Opaque):
-        return ["opaque", loaded(value.name), "any"]
+        return ["opaque", loaded(value.name).removeprefix(paths.PREFIX), "any"]
     if kind is Deque:
         return ["opaque", "deque", "any"]
     if not isinstance(value, Sequence | HashTable):

@@ -655,6 +655,8 @@ TRAVELLING_ENUMS: Final = Change(9)
 """In this language version, a tag keeps the class of a `str` or `int` enum's member where no type names it."""
 TIME_SHORTHANDS: Final = Change(9)
 """In this language version, time formats have the directives that stand for several others, such as `%X`."""
+PATHS: Final = Change(9)
+"""This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
 OPTIONAL_OFFSETS: Final = Change(9)
 """In this language version, `%z` of `strptime` also matches a time without an offset, as in Python 3.15."""
 TUPLES_WITH_OPERATORS: Final = Change(9)

@@ -125,22 +125,22 @@ def test_a_request_that_would_lose_an_update_changes_nothing():
 
 
 PATHS = """
-from pathlib import Path
+from pathlib import PureWindowsPath
 
 @dataclass
 class Upload:
-    path: Path
+    path: PureWindowsPath
 
 @task
-def new_path() -> Path:
-    return Path("a")
+def new_path() -> PureWindowsPath:
+    return PureWindowsPath("a")
 
 @task
 def converted(upload: Upload) -> Upload:
     return upload
 
 @task
-def moved(path: Path) -> Path:
+def moved(path: PureWindowsPath) -> PureWindowsPath:
     return path
 """
 WITH_PATHS = """

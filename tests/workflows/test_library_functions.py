@@ -28,10 +28,6 @@ def total(numbers):
 def joined(a: str, b: str) -> str:
     return a + b
 
-@task
-def folder() -> Path:
-    return Path("a")
-
 @workflow
 def flow(values: list[str]):
     try:
@@ -112,9 +108,6 @@ def test_the_naive_clocks_give_the_time_in_utc():
     [
         ("datetime.utcnow().timestamp()", "no local time zone"),
         ("datetime.utcfromtimestamp(len(values)).astimezone(UTC)", "no local time zone"),
-        ("os.path.basename(folder())", "can only pass a Path on"),
-        ("os.path.join(folder(), 'b')", "can only pass a Path on"),
-        ("os.path.join('b', folder())", "can only pass a Path on"),
     ],
 )
 def test_a_call_that_would_fail_in_the_run_is_refused(expression, problem):

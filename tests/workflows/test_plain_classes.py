@@ -255,7 +255,7 @@ def test_what_cannot_give_pythons_result_is_refused(body, message):
         flow_of(body).compile()
 
 
-@pytest.mark.parametrize("call", ["Path(str(n))", "io.StringIO()", "csv.DictReader([])", "Rows()"])
+@pytest.mark.parametrize("call", ["io.StringIO()", "csv.DictReader([])", "Rows()"])
 def test_the_class_of_a_library_is_not_told_to_become_a_dataclass(call):
     with pytest.raises(WorkflowSyntaxError, match="into a @task") as refusal:
         flow_of(call).compile()

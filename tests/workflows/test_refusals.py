@@ -218,7 +218,7 @@ def test_a_function_without_source_is_refused():
 
 PURE = """
 urllib.parse.quote urllib.parse.urlparse urllib.request.pathname2url os.fspath os.fsencode os.strerror os.path.join
-pathlib.PurePath pathlib.Path io.StringIO http.cookies.SimpleCookie socket.htons subprocess.list2cmdline
+pathlib.PureWindowsPath io.StringIO http.cookies.SimpleCookie socket.htons subprocess.list2cmdline
 smtplib.quoteaddr sqlite3.complete_statement shutil.ignore_patterns re.escape asyncio.iscoroutine
 """
 

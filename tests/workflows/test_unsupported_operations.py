@@ -15,7 +15,7 @@ SOURCE = """
 import logging
 from dataclasses import dataclass
 from datetime import UTC, date, datetime
-from pathlib import Path
+from pathlib import PureWindowsPath
 from typing import Any
 from konik.sdk import task, workflow
 
@@ -31,7 +31,7 @@ HOLIDAYS = Germany({date(2027, 1, 6): "Epiphany"})
 
 @dataclass
 class Upload:
-    path: Path
+    path: PureWindowsPath
     size: int
     def __str__(self): return str(self.path)
     @property
@@ -41,17 +41,17 @@ def has(day, days): return day in days
 
 def twice(it): return it + it if isinstance(it, str) else "a"
 
-def is_pdf(path: Path) -> bool:
+def is_pdf(path: PureWindowsPath) -> bool:
     return str(path).endswith(".pdf")
 
 @task
-def upload() -> Upload: return Upload(Path("a"), 1)
+def upload() -> Upload: return Upload(PureWindowsPath("a"), 1)
 @task
-def files() -> list[Path]: return [Path("a")]
+def files() -> list[PureWindowsPath]: return [PureWindowsPath("a")]
 @task
-def names(paths: list[Path]) -> list[str]: return ["a"]
+def names(paths: list[PureWindowsPath]) -> list[str]: return ["a"]
 @task
-def either() -> Path | int: return 1
+def either() -> PureWindowsPath | int: return 1
 @task
 def untyped(): return {1: 10}
 @task
@@ -117,7 +117,7 @@ def test_an_unsupported_operation_is_refused_at_its_line(body):
     ],
 )
 def test_a_look_into_a_value_that_can_only_be_passed_on_is_refused(body, line):
-    with pytest.raises(WorkflowSyntaxError, match="can only pass a (Germany|Path) on") as refusal:
+    with pytest.raises(WorkflowSyntaxError, match="can only pass a (Germany|PureWindowsPath) on") as refusal:
         outcome(body)
     assert line in refusal.value.text
 

@@ -1,4 +1,4 @@
-"""Finds operations on values that a run can only pass on, such as a `Path`, and those that need a class's operators."""
+"""Finds operations on values that a run can only pass on, such as a URL, and those that need a class's operators."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -16,6 +16,7 @@ from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, class_of, element_of
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
+from konik.sdk.values.paths import PATHS
 from konik.sdk.values.type_tree import Marked, Opaque, Type, walk
 
 _ANY = OPERATORS - {"__format__", "__setattr__"}
@@ -33,7 +34,7 @@ _OF_FUNCTIONS = {
     **dict.fromkeys(("str", "repr", "format", "json.dumps"), _NONE),
     "bool": _TRUTH,
 }
-_ALWAYS_OPEN = {name.rpartition(".")[2] for name in catalog.TYPES} - {"deque"}
+_ALWAYS_OPEN = {name.rpartition(".")[2] for name in catalog.TYPES} - {"deque", "Path", "PurePath"}
 _OF_AGGREGATES = {"sum": _ANY, "sorted": _ORDER, "min": _ORDER, "max": _ORDER}
 
 
@@ -50,6 +51,7 @@ class ClosedValues:
             self._opaque.discard("deque")  # One that the run has made is open.
 
     def problems(self, node: tree.Node) -> Iterator[str]:
+        yield from self._of_paths(node)
         for annotation, methods in self._operands(node):
             if (kind := class_of(annotation)) is None:
                 continue
@@ -72,8 +74,22 @@ class ClosedValues:
             kinds = (each for each in use.certain_classes() if each not in self._values.uncertain)
             yield from map(_only_passed_on, filter(self._is_opaque, kinds))
 
+    def _of_paths(self, node: tree.Node) -> Iterator[str]:
+        """Finds what a run can do with other values, but not with a path."""
+        match node:
+            case tree.MethodCall(value, name) if name not in catalog.PATH_METHODS:
+                problem = f"call .{name}() of a path. Move this into a @task"
+            case tree.Attribute(value, name) if name not in catalog.PATH_ATTRIBUTES:
+                problem = f"read .{name} of a path. Move this into a @task"
+            case tree.BuiltInCall("type", [value]):
+                problem = "tell the class of a path. Use isinstance()"
+            case _:
+                return
+        if class_of(self._values.type_of(value)) in PATHS:
+            yield f"a run cannot {problem}"
+
     def _is_opaque(self, kind: type) -> bool:
-        return kind.__name__ in self._opaque or issubclass(kind, PurePath)
+        return kind not in PATHS and (kind.__name__ in self._opaque or issubclass(kind, PurePath))
 
     def _entry(self, kind: Any) -> dict[str, Any]:
         return self._module.classes.get(self._module.class_ids.get(kind, ""), {})
@@ -119,12 +135,11 @@ class ClosedValues:
 
 
 def _only_passed_on(kind: type) -> str:
-    name = "Path" if issubclass(kind, PurePath) else kind.__name__
     plain = next((each.__name__ for each in (dict, list, set) if issubclass(kind, each)), None)
     advice = f"copy it into a plain {plain} outside the workflow" if plain else "declare a plain type"
     if hasattr(kind, "is_working_day"):  # The copy of an object of `holidays` would be empty.
         advice = "pass it to a Calendar outside the workflow"
-    return f"a run can only pass a {name} on, or test it with `is None`. Use it in a @task, or {advice}"
+    return f"a run can only pass a {kind.__name__} on, or test it with `is None`. Use it in a @task, or {advice}"
 
 
 def _opaque_names(types: list[Type]) -> set[str]:

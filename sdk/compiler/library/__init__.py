@@ -33,6 +33,7 @@ _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "base64:urlsafe_b64decode": base_encodings.urlsafe_b64decode,
     "base64:b32encode": base_encodings.b32encode,
     "base64:b32decode": base_encodings.b32decode,
+    "os:fspath": paths.fspath,
     "posixpath:join": paths.join,
     "posixpath:split": paths.split,
     "posixpath:dirname": paths.dirname,

@@ -1,15 +1,23 @@
 """The functions of `posixpath` that only compute with the text of a path."""
 
+from os import PathLike
 from typing import Any
 
 
+def fspath(path: Any) -> Any:
+    if not isinstance(path, str | bytes | PathLike):
+        raise TypeError(f"expected str, bytes or os.PathLike object, not {type(path).__name__}")
+    return _text(path)
+
+
 def join(a: Any, /, *p: Any) -> Any:
-    separator = _separator(a)
-    path = a
-    for part in p:
+    path = fspath(a)
+    separator = _separator(path)
+    for given in p:
+        part = _text(given)
         if not isinstance(part, str | bytes):
             raise TypeError(f"join() argument must be str, bytes, or os.PathLike object, not {type(part).__name__!r}")
-        if isinstance(part, bytes) != isinstance(a, bytes):
+        if isinstance(part, bytes) != isinstance(path, bytes):
             raise TypeError("Can't mix strings and bytes in path components")
         if part.startswith(separator) or not path:
             path = part
@@ -21,6 +29,7 @@ def join(a: Any, /, *p: Any) -> Any:
 
 
 def split(p: Any, /) -> tuple[Any, Any]:
+    p = fspath(p)
     separator = _separator(p)
     start = p.rfind(separator) + 1
     head = p[:start]
@@ -36,6 +45,7 @@ def basename(p: Any, /) -> Any:
 
 
 def splitext(p: Any, /) -> tuple[Any, Any]:
+    p = fspath(p)
     dot = b"." if isinstance(p, bytes) else "."
     if dot not in basename(p).lstrip(dot):  # The leading dots of a name start no extension.
         return p, p[:0]
@@ -43,7 +53,9 @@ def splitext(p: Any, /) -> tuple[Any, Any]:
     return p[:start], p[start:]
 
 
+def _text(path: Any) -> Any:
+    return str(path) if isinstance(path, PathLike) else path
+
+
 def _separator(path: Any) -> Any:
-    if not isinstance(path, str | bytes):
-        raise TypeError(f"expected str, bytes or os.PathLike object, not {type(path).__name__}")
     return b"/" if isinstance(path, bytes) else "/"

@@ -38,6 +38,7 @@ from konik.sdk.values.codec.tags import (
     with_class,
 )
 from konik.sdk.values.narrowing import class_of, is_list, is_plain_dict, is_plain_list
+from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import hints_of
 
 _UNCHANGED = frozenset({NoneType, bool, str})
@@ -215,7 +216,9 @@ def _has_opaque(description: TypeJson) -> bool:
     """Whether values of the type may be opaque, so that programs cannot hash them."""
     if not is_list(description):
         return bool(description == "run_id")
-    return description[:1] == ["opaque"] or any(map(_has_opaque, description))
+    if description[:1] == ["opaque"]:
+        return all(description[1] != kind.__name__ for kind in PATHS)
+    return any(map(_has_opaque, description))
 
 
 class FixedTuple(Shape):

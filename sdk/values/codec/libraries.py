@@ -13,6 +13,7 @@ from copy import copy as copy_of
 from copy import deepcopy
 from datetime import date, datetime
 from functools import cached_property, partial
+from types import GenericAlias
 from typing import Annotated, Any, override
 
 from konik.sdk.errors import ValueConversionError
@@ -43,6 +44,7 @@ from konik.sdk.values.codec.shape import (
 from konik.sdk.values.codec.tags import UNSET, Tagged, as_set, is_unset, untagged
 from konik.sdk.values.codec.wrappers import Converted, Foreign, Unsupported
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
+from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import Field, alias_paths, record_of
 
 _STAND_INS: dict[str, type] = {
@@ -215,6 +217,18 @@ class Delegated(Shape):
         return self._problem
 
 
+class DelegatedPaths(Delegated):
+    """A field of paths without a serializer. pydantic writes each path as its string, so programs can open it."""
+
+    @override
+    def describe(self, describer: Describer) -> TypeJson:
+        return describer(self.declared)
+
+
+_REQUIRED_PATHS: list[Any] = [*PATHS, *(GenericAlias(list, kind) for kind in PATHS)]
+_OF_PATHS = [*_REQUIRED_PATHS, *(required | None for required in _REQUIRED_PATHS)]
+
+
 def _parts_outside_models(shape: Shape) -> Iterable[Shape]:
     return () if isinstance(shape, ModelShape) else shape.parts()
 
@@ -245,6 +259,8 @@ class ModelShape(RecordShape):
         if any(isinstance(shape, Converted) and shape.is_masked for shape in inside):
             problem = f"pydantic would hide the secret beside {foreign.name}; give the secret a field of its own"
             return Delegated(declared.name, declared, problem, is_lossy=True)
+        if annotation in _OF_PATHS:
+            return DelegatedPaths(declared.name, declared, None)
         if _has_json_form(annotation):
             return Delegated(declared.name, declared, None)
         return Delegated(declared.name, declared, foreign.problem(), is_sendable=foreign is not declared)

@@ -23,6 +23,7 @@ from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, Dialect, 
 from konik.statemachine.programs.errors import Raised, raised, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.kinds import (
     List,
@@ -207,7 +208,7 @@ def _coerce(of: WireType, value: Value, meter: Meter, strict: bool) -> Value:
         case LiteralType():
             result = _literal(of, value, meter)
         case OpaqueType():
-            result = _opaque(of, value, meter)
+            result = _opaque(of, value, meter, strict)
         case BackReference():
             result = _coerce(of.target, value, meter, strict)
         case _:
@@ -384,9 +385,11 @@ def _literal(of: LiteralType, value: Value, meter: Meter) -> Value:
     raise _wrong(of) if is_own or value is None or of.base.name == "str" and _is_plain(value) else _unknown(of, value)
 
 
-def _opaque(of: OpaqueType, value: Value, meter: Meter) -> Value:
-    if type(value) is Opaque and value.name == of.name:
+def _opaque(of: OpaqueType, value: Value, meter: Meter, strict: bool) -> Value:
+    if type(value) is Opaque and value.name in (of.name, paths.NAMES.get(of.name)):
         return value
+    if type(value) is str and not strict and of.name in paths.NAMES and version.PATHS.is_in(meter.language):
+        return paths.joined(meter, paths.NAMES[of.name], value)
     if (of.name, type(value)) in (("SecretStr", str), ("SecretBytes", bytes)):
         return of.wrap(value, meter)
     raise _unknown(of, value)

@@ -38,7 +38,7 @@ from konik.statemachine.programs.codec.wire_type import (
 from konik.statemachine.programs.errors import Raised, Unsendable, type_error, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values import members
+from konik.statemachine.programs.values import members, paths
 from konik.statemachine.programs.values.classes import Classes, EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, type_name
 from konik.statemachine.programs.values.mappings import Counter, Dict
@@ -75,10 +75,14 @@ class OpaqueType(WireType):
 
     def wrap(self, carried: Value, meter: Meter, tags: Tags | None = None) -> Opaque:
         text = compact(self.carrier.write(carried, meter, JSON), meter)
-        return Opaque(meter, self.name, f"{text}\n{compact(tags, meter)}" if tags else text)
+        is_path = type(carried) is str and self.name in paths.NAMES and version.PATHS.is_in(meter.language)
+        name = paths.NAMES[self.name] if is_path else self.name
+        return Opaque(meter, name, f"{text}\n{compact(tags, meter)}" if tags else text)
 
     @override
     def fits(self, value: Value, meter: Meter) -> bool:
+        if paths.is_path(value):
+            return self.name in paths.NAMES
         return self.name == (loaded(value.name) if type(value) is Opaque else "deque" if type(value) is Deque else None)
 
     @override

@@ -17,7 +17,7 @@ from konik.statemachine.programs.operations.exception_arguments import arguments
 from konik.statemachine.programs.operations.formatting import Template
 from konik.statemachine.programs.operations.text import class_name, class_of, member_name
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.values import members
+from konik.statemachine.programs.values import members, paths
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
@@ -47,6 +47,8 @@ TYPES: Final[dict[str, tuple[type, ...]]] = {
     "collections.abc.Sequence": (List, Tuple, Deque, str, bytes, range),
     "decimal.Decimal": (Decimal,),
     "enum.Enum": (EnumMember,),
+    **dict.fromkeys(("os.PathLike", "pathlib.PurePath"), (paths.AnyPath,)),
+    "pathlib.Path": (paths.ConcretePath,),
     "uuid.UUID": (Uuid,),
     "zoneinfo.ZoneInfo": (Zone,),
 }
@@ -56,6 +58,7 @@ TYPES_SINCE: Final = {
     "collections.deque": version.DEQUES,
     "zoneinfo.ZoneInfo": version.ZONE_RULES,
     "frozendict": version.COMMON_LIBRARY,
+    **dict.fromkeys(("os.PathLike", "pathlib.Path", "pathlib.PurePath"), version.PATHS),
 }
 
 
@@ -77,6 +80,8 @@ def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names
     if type(value) is Error:
         runtime.spend(2 * len(value.classes))
         return object in classes or any(f"exception:{name}" in names for name in value.classes)
+    if paths.is_path(value):
+        return issubclass(paths.class_of(value), classes)
     if names or classes != (NoneType,):
         require_open(value)
     if type(value) is FrozenDict:

@@ -16,6 +16,7 @@ from konik.statemachine.programs.operations.comparison import NUMBERS, is_set_li
 from konik.statemachine.programs.operations.formatting import percent
 from konik.statemachine.programs.operations.local_times import in_zone
 from konik.statemachine.programs.runtime import Runtime
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
 from konik.statemachine.programs.values.decimals import decimal_error, in_context, precision_factor
 from konik.statemachine.programs.values.kinds import (
@@ -205,6 +206,9 @@ def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
         return _update_counter(runtime, symbol, Counter(runtime, a.pairs(runtime)), b)
     if symbol == "|" and isinstance(a, Dict) and isinstance(b, Dict):
         return containers.merge_dicts(runtime, a, b)
+    if symbol == "/" and all(type(operand) is str or paths.is_path(operand) for operand in (a, b)):
+        if paths.is_path(path := b if type(a) is str else a):
+            return paths.joined(runtime, path.name, a, b)
     if isinstance(a, (date, timedelta)) or isinstance(b, (date, timedelta)):
         return _times(runtime, symbol, a, b)
     return NotImplemented

@@ -12,7 +12,7 @@ from konik.statemachine.programs.errors import raised, type_error, unsupported, 
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.search_index import SearchIndex
-from konik.statemachine.programs.values import members
+from konik.statemachine.programs.values import members, paths
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, UserClass
 from konik.statemachine.programs.values.decimals import in_context
 from konik.statemachine.programs.values.iteration import each, is_iterable, items_of, length
@@ -58,6 +58,8 @@ def truth(value: Value) -> bool:
             # A member of a plain Enum is always true. A flag, or a member of a str or int enum, follows its value.
             return bool(value.value) or not (value.cls.mixin or value.cls.flag)
         return bool(value.fields) or value.cls.library != "namedtuple"
+    if paths.is_path(value):
+        return True
     require_open(value)
     return kind is not DictView or len(value.table) > 0
 
@@ -112,8 +114,10 @@ def equal(meter: Meter, a: Value, b: Value) -> bool:
         return _equal_dicts(meter, a, b)
     if is_set_like(a) and is_set_like(b):
         return length(meter, a) == length(meter, b) and is_subset(meter, a, b)
+    if paths.is_path(a) and paths.is_path(b):
+        return paths.parse_path(meter, a) == paths.parse_path(meter, b)
     if a is not None and b is not None:
-        require_open(a, b)
+        paths.require_open_or_path(a, b)
     if kind is not type(b):
         return False
     if kind is datetime:
@@ -145,7 +149,7 @@ def _equal_instances(meter: Meter, a: Value, b: Value) -> bool:
         return _difference(meter, _compared(meter, a), _compared(meter, b)) is None if a.cls.eq else a is b
     plain_a, plain_b = plain(meter, a), plain(meter, b)
     if isinstance(plain_a, (Record, EnumMember)) or isinstance(plain_b, (Record, EnumMember)):
-        require_open(a, b)
+        paths.require_open_or_path(a, b)
         return False
     return equal(meter, plain_a, plain_b)
 
@@ -249,6 +253,8 @@ def ordered(meter: Meter, symbol: str, a: Value, b: Value) -> bool:
         return bool(compare(*on_one_clock(a, b)) if kind is datetime else compare(a, b))
     if kind is type(b) and kind in (date, timedelta, Uuid):
         return bool(compare(a, b))
+    if paths.is_path(a) and paths.is_path(b):
+        return bool(compare(paths.text_of(meter, a).split("/"), paths.text_of(meter, b).split("/")))
     if is_set_like(a) and is_set_like(b):
         smaller, larger = (a, b) if symbol[0] == "<" else (b, a)
         return compare(length(meter, a), length(meter, b)) and is_subset(meter, smaller, larger)

@@ -13,6 +13,7 @@ from konik.statemachine.programs.operations.exception_arguments import known_arg
 from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import unicode
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
 from konik.statemachine.programs.values.kinds import (
     Deque,
@@ -47,6 +48,8 @@ def to_str(runtime: Runtime, value: Value) -> str:
         return charged(runtime, str(value))
     if kind is Zone:
         return str(value.key)
+    if paths.is_path(value):
+        return charged(runtime, paths.text_of(runtime, value))
     if (own := _own_text(runtime, value, "__str__")) is not None:
         return own
     if kind is EnumMember:
@@ -131,6 +134,8 @@ def _compound_repr(runtime: Runtime, value: Value, enclosing: tuple[Value, ...])
             return f"{class_name(runtime, value.classes[0])}({listed(arguments)})"
         text = _error_str(runtime, value)  # For a key, a container or several arguments, this is their repr.
         return class_name(runtime, value.classes[0]) + (text if text.startswith("(") else f"({text})")
+    if paths.is_path(value):
+        return f"{value.name.removeprefix(paths.PREFIX)}({to_repr(runtime, paths.text_of(runtime, value))})"
     require_open(value)
     raise unsupported(f"printing a {type_name(value)} object")
 

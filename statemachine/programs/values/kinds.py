@@ -104,7 +104,7 @@ class Expired:
 
 
 class Opaque(HeapObject):
-    """A value that programs can only store and pass on. `text` is its JSON."""
+    """A value that programs can only store and pass on, unless it is a path (`paths.py`). `text` is its JSON."""
 
     __slots__ = ("name", "text")
 

@@ -10,6 +10,7 @@ from konik.statemachine import version
 from konik.statemachine.programs.errors import type_error, unsupported
 from konik.statemachine.programs.meter import ENTRY_COST, OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
@@ -266,6 +267,8 @@ def _describe(meter: Meter, key: Value) -> str:
         return f"Z{key.key}"
     if kind is TableFunction:
         return f"f{key.name}"
+    if paths.is_path(key):
+        return f"/{paths.text_of(meter, key)}"
     if kind is Uuid:
         return f"u{key.number:x}"
     if kind is range:

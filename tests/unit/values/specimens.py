@@ -7,6 +7,7 @@ from dataclasses import dataclass, make_dataclass
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from fractions import Fraction
+from pathlib import Path
 from types import NoneType
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeAliasType, TypeVar, Union
 from uuid import UUID
@@ -63,6 +64,11 @@ class Dog(Animal): ...
 class Open(pydantic.BaseModel, extra="allow"):
     count: Annotated[int, pydantic.Field(ge=0)]
     link: pydantic.HttpUrl
+
+
+class Files(pydantic.BaseModel):
+    main: Path | None
+    others: list[Path]
 
 
 class Local(pydantic.BaseModel):
@@ -141,6 +147,7 @@ LEAVES = {
     "converted": of(Ratio(1)),
     "subclass": of(Animal("a"), Dog("b")),
     "extras": of(Open(count=1, link="https://example.com/", z=1, a=[2.0])),
+    "paths": of(Files(main=Path("/a/é"), others=[Path()]), Files(main=None, others=[])),
     "naive": of(Local(at=datetime(2026, 10, 25, 2, 30, fold=1))),  # noqa: DTZ001
     "root": of(pydantic.RootModel[int](1)),
     "array-like": of(Row(1)),

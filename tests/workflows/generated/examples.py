@@ -8,7 +8,7 @@ PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_t
 
 MODULE = """
 import base64, calendar, copy, dataclasses, enum, functools, hashlib, itertools, json, math, operator, os, random
-import time as clock, typing
+import pathlib, time as clock, typing
 from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -115,7 +115,9 @@ FUNCTIONS = {
         base64.urlsafe_b64decode('-_8'); base64.b32encode(s.encode()); base64.b32decode('me======', casefold=True)""",
     "`urllib.parse`": "quote(s); quote_plus(s); urlencode({s: n})",
     "`os.path`, `posixpath`": """
-        os.path.join(s, s); os.path.split(s); os.path.dirname(s); os.path.basename(s); os.path.splitext(s)""",
+        os.path.join(s, s); os.path.split(s); os.path.dirname(s); os.path.basename(s); os.path.splitext(s)
+        os.fspath(s)""",
+    "`pathlib`": "pathlib.Path(s); pathlib.PosixPath(s, s); pathlib.PurePath(s) / s; pathlib.PurePosixPath(s)",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
         bool(run_id()); deque(xs, maxlen=2); uuid3(UUID(int=1), s); uuid5(UUID(int=1), s)""",
@@ -142,6 +144,7 @@ RECEIVERS = {
     "`date`, `time`, `datetime`": [f"{MOMENT}.date()", "time(n, 30, 5, 7, UTC)", MOMENT],
     "`timedelta`": ["timedelta(n, n, n)"],
     "`UUID`": ["UUID(int=n)"],
+    "`Path`, `PurePath`": ["pathlib.Path('a', f'{n}.txt')"],
     "Enums and flags": ["Color(n - 2)", "Access(n - 2)"],
     "Dataclasses and models": [],
     "pydantic models": ["Order(count=n)"],
@@ -158,6 +161,9 @@ USES = {
     **dict.fromkeys("extend subtract issubset issuperset isdisjoint union intersection".split(), "v.{}([1])"),
     **dict.fromkeys("difference symmetric_difference intersection_update difference_update".split(), "v.{}([1])"),
     **dict.fromkeys(["index", "count"], "v.{}(v[1])"),
+    **dict.fromkeys("joinpath with_name with_stem relative_to is_relative_to".split(), "v.{}('a')"),
+    "with_suffix": "v.{}('.a')",
+    "parents": "list(v.{})",
     "symmetric_difference_update": "v.{}([1])",
     "update": "v.{}({{1: 2}})",
     "elements": "list(v.{}())",

@@ -251,7 +251,7 @@ class _Watch:
         self._has_key = self._last.kind == "item" and self._last != WHOLE
         root = self._last.code if self._last.kind == "root" else None
         self.may_be_closed = source.is_replaced or (isinstance(root, Variable) and not is_immutable(root.type))
-        """Whether the value may be one that a run cannot look into, such as a `Path`."""
+        """Whether the value may be one that a run cannot look into, such as a URL."""
         self._is_active = tree.Compare("is not", self.owner, None)
 
     def value(self) -> tree.Expression:

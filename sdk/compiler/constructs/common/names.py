@@ -43,6 +43,7 @@ from konik.sdk.lazy_imports import imported
 from konik.sdk.released_bytecode import names_in
 from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
+from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import is_record, library_of, record_of
 
 
@@ -125,6 +126,8 @@ def _attribute_type(kind: type[object] | None, name: str, to: Translator) -> Ann
         return content_type(kind)
     if is_record(kind) and name in record_of(kind).fields:
         return record_of(kind).fields[name].type
+    if kind in PATHS:
+        return {"parent": kind, "name": str, "stem": str, "suffix": str}.get(name)
     member = inspect.getattr_static(kind, name, None)
     if isinstance(member, property):
         return hints_of(member.fget).get("return")

@@ -26,6 +26,7 @@ from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, functions_in, generic, item_of
 from konik.sdk.errors import WorkflowError
 from konik.sdk.resources import time_zones
+from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import is_record, library_of
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
@@ -310,6 +311,8 @@ def _method_type(owner: Annotation, name: str) -> Annotation:
         return generic(list, views[name]) if name in views else value
     if class_of(owner) is deque and name in ("pop", "popleft"):
         return element_of(owner)
+    if class_of(owner) in PATHS and (name in ("joinpath", "relative_to") or name.startswith("with_")):
+        return owner
     if name in ("copy", "model_copy", "_replace", "replace", "quantize"):
         return owner
     return str if name in _TEXT_METHODS else list[str] if name == "split" else None

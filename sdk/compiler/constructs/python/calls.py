@@ -64,6 +64,7 @@ from konik.sdk.language import primitives, votes
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import validate
+from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import is_record
 
 _CONSTANT_CLASSES = (
@@ -318,13 +319,11 @@ def _naive_utc(name: str, arguments: list[tree.Expression], node: ast.Call, to: 
 
 
 def _path_function(function: types.FunctionType, node: ast.Call, to: Translator) -> Operand:
-    """A run cannot look into a `Path`, so only a constant one can be an argument."""
+    """A run cannot call the `__fspath__` of a library's class, so the compiler calls that of a constant."""
     arguments = arguments_for(signature_of(function), node, to)
     for position, argument in enumerate(arguments.positional):
         if isinstance(argument, Known) and isinstance(argument.value, os.PathLike):
             arguments.positional[position] = Known(os.fspath(argument.value))
-        elif issubclass(class_of(type_of(argument)) or object, os.PathLike):
-            raise to.refuse(node, "a run can only pass a Path on. Declare the value as a str, or use it in a @task")
     return functions.call_function(function, arguments, node, to)
 
 
@@ -511,6 +510,7 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
     is_pure = called is logging.getLogger or isinstance(called, type) and called in _CONSTANT_CLASSES
     # `IMMUTABLE[:-1]` leaves out NoneType, because `receiver` is also None for a function that has none.
     is_method = inspect.isbuiltin(called) and (isinstance(receiver, IMMUTABLE[:-1]) or receiver in _CONSTANT_CLASSES)
+    is_pure |= type(receiver) in PATHS and called.__name__ == "as_uri"
     if not is_pure and not (is_method and called.__name__ not in _DEPENDS_ON_MACHINE):
         return None
     values = [to.constant_at(each) for each in (*node.args, *(keyword.value for keyword in node.keywords))]

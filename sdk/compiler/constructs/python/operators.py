@@ -33,6 +33,7 @@ from konik.sdk.compiler.types import (
     is_immutable,
 )
 from konik.sdk.values.annotations import may_be_none
+from konik.sdk.values.paths import PATHS
 
 Deferred = Callable[[], Operand]
 """Translates an operand that a run evaluates only under some condition."""
@@ -255,6 +256,8 @@ def result_type(symbol: str, left: Annotation, right: Annotation) -> Annotation:
     if classes <= {int, float, bool}:
         # The type of `**` depends on the values: `2 ** -1` is a float.
         return None if symbol == "**" else float if float in classes or symbol == "/" else int
+    if symbol == "/" and not classes.isdisjoint(PATHS):
+        return left if class_of(left) in PATHS else right
     if class_of(left) in (str, list, tuple, set, dict):
         return class_of(left) if class_of(left) is tuple else left
     if class_of(left) in (date, datetime):

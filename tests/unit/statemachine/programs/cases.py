@@ -17,6 +17,7 @@ FAMILIES = {
         *map(repr, ["Straße ΟΔΟΣ ǅ", "٣²", "\U0001fa77'é\x00", "x" * 70, "utf-8", "ascii", "ROUND_HALF_UP"]),
         *["Size.S", "Size.L", "Mode.ON"],
     ],
+    "path": [f"pathlib.Path({text!r})" for text in ("", "a", "/a/b.tar.gz", "a/.b")] + ["pathlib.PurePath('a')"],
     "bytes": ["b''", "b'a'", "b' a,B '", "b'\\xff\\x00'", "b'12'", "b'ab' * 40"],
     "list": ["[]", "[3, 1, 2]", "['b', 'a', 'b']", "[1, 'a', None]", "[(1, 'x'), (0, 'y')]", "[[1], [0.5, 2]]"],
     "long list": ["list(range(70))", "[[i] for i in range(33)]"],
@@ -84,6 +85,7 @@ FAMILIES_OF_CLASSES = {
     "FrozenSet": "set",
     "DictView": "view",
     "Record": "model",
+    "Opaque": "path",
     "timezone": "zone",
     "EnumMember": "enum",
 }

@@ -8,6 +8,7 @@ import enum
 import functools
 import inspect
 import json
+import pathlib
 import sys
 import uuid
 import warnings
@@ -20,6 +21,7 @@ from konik.statemachine.programs.meter import STACK_MAX, Meter
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.objects import HeapObject, loaded
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
 from konik.statemachine.programs.values.kinds import BuiltInClass, Deque, Expired, List, Record, Sequence, Uuid
 from konik.statemachine.programs.values.mappings import AnySet, Dict, DictView
@@ -87,6 +89,8 @@ def to_python(meter, value):
         return NAMES[value.cls.name](value.value)
     if isinstance(value, Uuid):
         return uuid.UUID(int=value.number)
+    if paths.is_path(value):
+        return getattr(pathlib, value.name.removeprefix(paths.PREFIX))(json.loads(loaded(value.text)))
     if isinstance(value, Error):
         return type(value.classes[0], (Exception,), {})(*map(of, value.arguments))
     if isinstance(value, BuiltInClass | UserClass):
@@ -102,6 +106,8 @@ def described(value):
         return repr(int(value))
     if isinstance(value, enum.Enum | str | bytes | range | datetime.date | decimal.Decimal):
         return repr(value)
+    if type(value).__name__ == "_PathParents":
+        return described(tuple(value))
     if isinstance(value, collections.deque):
         return "deque", value.maxlen, [described(item) for item in value]
     if isinstance(value, type):

@@ -10,6 +10,7 @@ import enum
 import itertools
 import json
 import math
+import pathlib
 import random
 import typing
 import uuid
@@ -111,6 +112,7 @@ MODULES = (
     json,
     math,
     msgspec,
+    pathlib,
     random,
     uuid,
     zoneinfo,

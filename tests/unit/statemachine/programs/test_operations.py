@@ -31,7 +31,8 @@ def check(setup, source, stored):
     theirs = in_python(setup, source)
     if ours.classes[:1] == ("TypeError",) and theirs.classes and ours.names == theirs.names:
         return False  # With an argument of a wrong type, CPython may meet another error first.
-    is_new = "slice(" in repr(theirs.names) or ("^" in source and setup.count("Counter") > 1)
+    is_sliced_counter = setup.startswith("a, b, c = (collections.Counter") and re.match(r"r = a\[.*:", source)
+    is_new = "slice(" in repr(theirs.names) or is_sliced_counter or ("^" in source and setup.count("Counter") > 1)
     if is_new and ours.classes[:1] == ("TypeError",):
         return False  # As in Python 3.11, a slice is no key, and counters have no `^`.
     if TAKES_FUNCTION.search(source) and ours.classes[:1] == ("TypeError",):
