@@ -12,8 +12,8 @@ has a label, which is JSON in its `logs`, so that any server stores it. A part i
 
 A retry also fails if a part takes the place of a stored call of its function with other inputs (`call_digests.py`). It
 may be other work, or the same work with a later time among its arguments, and only a key can say which. What parts
-have changed in an object is no input (`part_effects.py`). A retry that has skipped such a part does not run the same
-call once more, because only that change, such as a moved cursor, could tell the two calls apart.
+have changed in an object is no input (`part_effects.py`). If a retry cannot restore the change of a skipped part, it
+runs no further part without a key on that object.
 
 A part inside other parts names them in its label. An attempt that skips one of those counts it as if it had run.
 
@@ -40,7 +40,7 @@ from konik.objectstore.names import DEFAULT_TENANT, Owner
 from konik.sdk.errors import ValueConversionError, WorkerError
 from konik.sdk.language import pieces, sealed_checkpoints
 from konik.sdk.language.call_digests import contents, function_of, inputs_of, name_of
-from konik.sdk.language.part_effects import Changes, PartEffects
+from konik.sdk.language.part_effects import AttemptEffects, PartEffects
 from konik.sdk.logs import logger
 from konik.sdk.values import inference, transfers
 from konik.sdk.values.codec.secrecy import is_unreadable, may_hide_sealed, return_annotation
@@ -103,6 +103,8 @@ class Part:
     inputs: str | None
     """Without a key, the digest of its inputs. It also tells apart the lambdas of a loop, which have one name."""
     effects: PartEffects
+    watched: str | None
+    """The digest of the objects that `effects` watches. With a key, that is only the object of a method."""
     position: int | None = None
     within: tuple[str, ...] = ()
     """The places of the parts in which it runs."""
@@ -146,9 +148,7 @@ class Parts:
         """The functions whose parts have turned out to come in another order, so that positions say nothing."""
         self._nested: dict[str, list[str]] = {}
         """The names of the stored parts without a key, by the place of each part around them."""
-        self._changes: Changes = {}
-        self._skipped_changes: set[tuple[str, str | None]] = set()
-        """The names and inputs of the skipped parts that had changed an object among their inputs."""
+        self._effects = AttemptEffects()
 
     @cached_property
     def _is_sealed(self) -> bool:
@@ -158,13 +158,14 @@ class Parts:
         """Identifies a part. Call it at once, because the order in which coroutines start is not that of the calls."""
         call, caller = partial(step, *args, **kwargs), _caller()
         name = name_of(call) if key is None else f"key {key}"
-        effects = PartEffects(self._changes)
-        inputs = inputs_of(call, self._function, effects) if key is None else None
-        if key is not None and type(call.func) is MethodType:  # Its object may be an input of a part without a key.
-            inputs_of(partial(call.func), self._function, effects)
+        effects = PartEffects(self._effects)
+        watched = inputs = inputs_of(call, self._function, effects) if key is None else None
+        if key is not None and type(call.func) is MethodType:
+            watched = inputs_of(partial(call.func), self._function, effects)
         returns = return_annotation(call.func)
         with self._lock:
-            part = Part(call, name, key is not None, self._begun, self._repeats.get(name, 0), returns, inputs, effects)
+            repeat = self._repeats.get(name, 0)
+            part = Part(call, name, key is not None, self._begun, repeat, returns, inputs, effects, watched)
             if part.has_key and part.repeat:
                 raise WorkerError(f"two checkpoints of this task have the key {key!r}; give each its own")
             self._repeats[name] = part.repeat + 1
@@ -265,15 +266,16 @@ class Parts:
             pieces.replay(label)
             place = _place(label.get("position"), label.get("name", ""), label.get("repeat", 0))
             with self._lock:
-                if label.get("changes"):
-                    self._skipped_changes.add((part.name, part.inputs))
+                if "changes" in label and label["watched"] == part.watched:
+                    part.effects.restore(label["changes"])
                 for name in self._nested.get(place, ()):
                     self._repeats[name] = self._repeats.get(name, 0) + 1
                     self._next_position = None
-        elif (part.name, part.inputs) in self._skipped_changes:
+        elif not part.has_key and (stale := part.effects.stale_class()) is not None:
             raise WorkerError(
-                f"this attempt has skipped a checkpoint of {function_of(part.call)} that had changed an object, so the "
-                "same call may repeat its work. Pass what tells the calls apart, as in checkpoint(api.fetch, cursor)"
+                f"{function_of(part.call)} would get its {stale.__qualname__} without the changes of a checkpoint that "
+                "this attempt has skipped. Return what it needs from that checkpoint, and pass it as an argument. "
+                "If it does not need those changes, give it a key, as in checkpoint(key, function, …)"
             )
         return saved
 
@@ -313,7 +315,7 @@ class Parts:
 
     async def _save(self, part: Part, result: object, streamed: pieces.Recording) -> _Saved:
         with self._lock:
-            has_changed = part.effects.record() and not part.has_key
+            changes = part.effects.record()
         encode = partial(_encoded, result, _returns(part), function_of(part.call))
         value, inferred = await converted_in(self._scheduled, self._checkpoints, encode)
         known = {
@@ -322,7 +324,8 @@ class Parts:
             "position": part.position,
             "within": part.within or None,
             "ambiguous": part.name in self._ambiguous or None,
-            "changes": has_changed or None,
+            "changes": changes,
+            "watched": part.watched if changes else None,
             "type": inferred,
             **streamed.kept(value.ByteSize()),
         }

@@ -1,17 +1,24 @@
-"""Keeps what checkpointed parts change in the task's objects out of the inputs of later parts.
+"""Tracks what checkpointed parts change in the task's objects, because a retry skips the stored parts.
 
-A retry skips the stored parts, so a client that counts its requests has another count there than in the first attempt.
-Both attempts agree on the attributes as they would be if no part had run.
+A retry restores the numbers that a skipped part has assigned, such as an offset or a count of requests. No other value
+is stored, because it may be a secret or a connection. An object that lacks such a change is *stale*.
+
+The changes are no inputs of later parts: all attempts agree on the attributes as they would be if no part had run.
 """
 
 import copy
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Container, Iterable
-from typing import Any, Final, NamedTuple
+from dataclasses import dataclass, field
+from types import NoneType
+from typing import Any, Final, NamedTuple, TypedDict
 
 _DEPTH_MAX: Final = 3
 """Changes are noticed in this many levels of lists and dicts. A deeper one counts as the task's own."""
+_STORED_CHANGES_MAX: Final = 200
+"""Keeps a checkpoint's label small. After more changes, all objects of the part are stale."""
 _CONTAINERS: Final = (list, set, dict, Counter, defaultdict, OrderedDict)
+_NUMBERS: Final = (int, float, bool, NoneType)
 _MISSING: Final = object()
 
 
@@ -21,16 +28,35 @@ class _Change(NamedTuple):
     after: object
 
 
-type Changes = dict[int, tuple[object, dict[str, _Change]]]
+type _Changes = dict[int, tuple[object, dict[str, _Change]]]
 """The changed attributes of each object, by its id. The object is kept, so that no other one gets that id."""
 
 
-class PartEffects:
-    """Watches the objects among the inputs of one part. All parts of an attempt share the `changes`."""
+class StoredChanges(TypedDict):
+    """What a checkpoint holds of its part's changes. It names an object by its position among the part's inputs."""
 
-    def __init__(self, changes: Changes) -> None:
-        self._changes = changes
-        self._watched: Changes = {}
+    numbers: list[tuple[int, str, object]]
+    """The object, the attribute and the value of each assigned number."""
+    stale: list[int] | None
+    """The objects with other changes. None stands for all."""
+
+
+@dataclass(slots=True)
+class AttemptEffects:
+    """What the parts of one attempt share."""
+
+    changes: _Changes = field(default_factory=dict[int, tuple[object, dict[str, _Change]]])
+    stale: dict[int, object] = field(default_factory=dict[int, object])
+    """The stale objects, by their ids."""
+
+
+class PartEffects:
+    """Watches the objects among the inputs of one part."""
+
+    def __init__(self, attempt: AttemptEffects) -> None:
+        self._changes = attempt.changes
+        self._stale = attempt.stale
+        self._watched: _Changes = {}
         self._shared: Container[int] = ()
 
     def undone(self, owner: object, names: Iterable[str], shared: Container[int]) -> dict[str, Any]:
@@ -45,17 +71,37 @@ class PartEffects:
         self._watched[id(owner)] = owner, found
         return {name: change.before for name, change in found.items() if change.before is not _MISSING}
 
-    def record(self) -> bool:
-        """Attributes the changes since `undone` to the part. Returns whether there are any."""
-        has_changed = False
-        for owner, known in self._watched.values():
-            for name in {*known, *getattr(owner, "__dict__", ())}:
+    def record(self) -> StoredChanges | None:
+        """Attributes the changes since `undone` to the part. Returns them, or None if there are none."""
+        numbers: list[tuple[int, str, object]] = []
+        stale = set[int]()
+        for position, (owner, known) in enumerate(self._watched.values()):
+            for name in sorted({*known, *getattr(owner, "__dict__", ())}):
                 before, at_start = known.get(name, (_MISSING, _MISSING))
-                if not _is_same(value := _read(owner, name), at_start):
-                    _, changes = self._changes.setdefault(id(owner), (owner, {}))
-                    changes[name] = _Change(before, self._snapshot(value))
-                    has_changed = True
-        return has_changed
+                if _is_same(value := _read(owner, name), at_start):
+                    continue
+                _, changes = self._changes.setdefault(id(owner), (owner, {}))
+                changes[name] = _Change(before, self._snapshot(value))
+                if type(value) in _NUMBERS:
+                    numbers.append((position, name, value))
+                else:
+                    stale.add(position)
+        if len(numbers) + len(stale) > _STORED_CHANGES_MAX:
+            return StoredChanges(numbers=[], stale=None)
+        return StoredChanges(numbers=numbers, stale=sorted(stale)) if numbers or stale else None
+
+    def restore(self, stored: StoredChanges) -> None:
+        """Repeats the changes of a skipped part. Its inputs must equal those of the attempt that has stored them."""
+        owners = [owner for owner, _ in self._watched.values()]
+        for position, name, value in stored["numbers"]:
+            object.__setattr__(owners[position], name, value)
+        self.record()
+        stale = owners if stored["stale"] is None else [owners[position] for position in stored["stale"]]
+        self._stale.update((id(owner), owner) for owner in stale)
+
+    def stale_class(self) -> type | None:
+        """Returns the class of a stale object among the part's inputs, if there is one."""
+        return next((type(owner) for owner, _ in self._watched.values() if id(owner) in self._stale), None)
 
     def _snapshot(self, value: Any, depth: int = 0) -> Any:
         if depth == _DEPTH_MAX or id(value) in self._shared or type(value) not in _CONTAINERS:

@@ -163,8 +163,10 @@ class TaskContext:
         awaited. In a task with a `Sealed` input or result, the result and the key are sealed.
 
         A key may come first: `checkpoint(call.id, run_tool, call)`. It must be unique within the task. A part without a
-        key is recognised by its function and its inputs. A retry fails if the task has changed those. What a part
-        changes in an object, such as a client's count of requests, is no input, and a retry does not repeat it.
+        key is recognised by its function and its inputs. A retry fails if the task has changed those.
+
+        A retry restores the numbers that a skipped part has assigned to attributes, such as an offset, and after any
+        other change of an object it fails instead of running a further part without a key on that object.
 
         Raises WorkerError if the attempt is over, or if a part cannot be recognised. A task should not catch that.
         """

@@ -368,16 +368,15 @@ def test_state_that_outlives_an_attempt_is_no_input():
 
 class Api:
     def __init__(self):
-        self.requests, self.seen, self.account = 0, {"pages": []}, ""
+        self.requests, self.account = 0, ""
 
     def fetch(self, page) -> str:
         self.requests += 1
-        self.seen["pages"].append(page)
-        self.last = page
+        self.has_fetched = True
         return post(self.account + page)
 
-    def fetch_next(self) -> str:
-        return self.fetch("abc"[self.requests])
+    def fetch_next(self, number=None) -> str:
+        return self.fetch("abcd"[self.requests])
 
 
 @dataclass(slots=True)
@@ -387,6 +386,19 @@ class CountingApi:
     def fetch(self, page) -> str:
         self.requests += 1
         return post(page)
+
+
+class Upload:
+    def __init__(self):
+        self.sent = {"pages": []}
+
+    def send(self, page) -> str:
+        self.sent["pages"].append(page)
+        self.token = "secret"
+        return post(page)
+
+    def complete(self) -> str:
+        return post("".join(self.sent["pages"]))
 
 
 @pytest.mark.parametrize("kind", [Api, CountingApi])
@@ -401,9 +413,9 @@ class CountingApi:
 def test_what_a_part_changes_in_its_object_is_no_input(kind, way):
     def body(save, attempt):
         api = kind()
-        return "".join(way(save, api, page) for page in ("abcd" if attempt else "abc"))
+        return "".join(way(save, api, page) for page in ("abcd" if attempt else "abc")), api.requests
 
-    assert Attempts(body).results == ["abc", "abcd"] and done == list("abcd")
+    assert Attempts(body).results == [("abc", 3), ("abcd", 4)] and done == list("abcd")
 
 
 def test_what_the_task_changes_in_that_object_is_an_input():
@@ -417,14 +429,42 @@ def test_what_the_task_changes_in_that_object_is_an_input():
         _ = Attempts(body).run.result
 
 
-def test_a_retry_does_not_continue_from_a_cursor_that_a_skipped_part_has_moved():
+@pytest.mark.parametrize(
+    "way",
+    [
+        lambda save, api, number: save(api.fetch_next),
+        lambda save, api, number: save(api.fetch_next, number),
+        lambda save, api, number: save(f"page {number}", api.fetch_next),
+    ],
+)
+def test_a_retry_continues_from_the_offset_that_a_skipped_part_has_set(way):
     def body(save, attempt):
         api = Api()
-        return [save(api.fetch_next) for _ in range(3 if attempt else 2)]
+        return "".join(way(save, api, number) for number in range(4 if attempt else 2))
 
-    with pytest.raises(RunFailed, match="may repeat its work"):
-        _ = Attempts(body).run.result
+    assert Attempts(body).results == ["ab", "abcd"] and done == list("abcd")
+
+
+def uploading(last_part):
+    def body(save, attempt):
+        upload = Upload()
+        pages = [save(upload.send, page) for page in "ab"]
+        return last_part(save, upload) if attempt else pages
+
+    return Attempts(body)
+
+
+def test_a_retry_runs_no_part_on_an_object_that_lacks_another_change():
+    attempts = uploading(lambda save, upload: save(upload.complete))
+    with pytest.raises(RunFailed, match="Upload.complete would get its Upload without the changes"):
+        _ = attempts.run.result
     assert done == ["a", "b"]
+    assert not any(b"secret" in value for value in attempts.cluster.engine.view.pairs.values())
+
+
+@pytest.mark.parametrize("way", [lambda save, upload: save("c", upload.send, "c"), lambda save, _: save(post, "c")])
+def test_it_runs_a_part_with_a_key_or_without_that_object(way):
+    assert uploading(way).results == [["a", "b"], "c"] and done == list("abc")
 
 
 def test_a_part_in_the_place_of_another_function_runs():
