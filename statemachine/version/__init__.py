@@ -657,6 +657,8 @@ TIME_SHORTHANDS: Final = Change(9)
 """In this language version, time formats have the directives that stand for several others, such as `%X`."""
 PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
+FURTHER_TIME_FORMATS: Final = Change(9)
+"""In this language version, `strptime` reads any text, weeks and `%Z`, and `strftime` has `%l` and its like."""
 OPTIONAL_OFFSETS: Final = Change(9)
 """In this language version, `%z` of `strptime` also matches a time without an offset, as in Python 3.15."""
 TUPLES_WITH_OPERATORS: Final = Change(9)

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from pydantic import BaseModel
 from konik.sdk import parallel, task, workflow
 
-FORMATS = ["%Y", "%Y %j"]
+FORMATS = ["%Y", "%Y %C"]
 
 class Flags(BaseModel):
     linked: bool = False
@@ -40,7 +40,7 @@ class Short(NamedTuple):
 def parse(text, format): return datetime.strptime(text, format)
 
 def parse_ordinal(text):
-    format = "%Y %j"
+    format = "%Y %C"
     return datetime.strptime(text, format)
 
 def encode(text, encoding):
@@ -80,13 +80,13 @@ def flow_of(body):
 @pytest.mark.parametrize(
     ("body", "problem"),
     [
-        ("format = '%Y %j'\ncounts()\ndatetime.strptime(text, format)", "directive %j"),
-        ("format = '%Y %j'\nfor _ in parallel([1]):\n    counts()\n    datetime.strptime(text, format)", "%j"),
-        ("format = '%Y'\nformat = '%Y %j'\ndatetime.strptime(text, format)", "directive %j"),
-        ("for format in ('%Y', '%Y %j'):\n    datetime.strptime(text, format)", "directive %j"),
-        ("[datetime.strptime(text, format) for format in FORMATS]", "directive %j"),
-        ("parse(text, '%Y %j')", "directive %j"),
-        ("parse_ordinal(text)", "directive %j"),
+        ("format = '%Y %C'\ncounts()\ndatetime.strptime(text, format)", "directive %C"),
+        ("format = '%Y %C'\nfor _ in parallel([1]):\n    counts()\n    datetime.strptime(text, format)", "%C"),
+        ("format = '%Y'\nformat = '%Y %C'\ndatetime.strptime(text, format)", "directive %C"),
+        ("for format in ('%Y', '%Y %C'):\n    datetime.strptime(text, format)", "directive %C"),
+        ("[datetime.strptime(text, format) for format in FORMATS]", "directive %C"),
+        ("parse(text, '%Y %C')", "directive %C"),
+        ("parse_ordinal(text)", "directive %C"),
         ("format = '%-y'\nparse(text, '%Y').strftime(format)", "directive %-y"),
         ("spec = 'n'\nreturn f'{len(text):{spec}}'", "no locale"),
         ("template = '%c'\nreturn template % text", "no format %c"),
@@ -117,8 +117,8 @@ def test_it_is_refused(body, problem):
 @pytest.mark.parametrize(
     "body",
     [
-        "format = '%j'\nif text:\n    format = '%Y'\nreturn str(datetime.strptime(text, format))",
-        "format = '%j'\nformat = '%Y'\nreturn str(datetime.strptime(text, format))",
+        "format = '%C'\nif text:\n    format = '%Y'\nreturn str(datetime.strptime(text, format))",
+        "format = '%C'\nformat = '%Y'\nreturn str(datetime.strptime(text, format))",
         "return encode(text, '')",
         "it = member()\nit.name = text\nreturn it.flags.linked",
         "it = counts()\nit = it.new\nreturn it + it",

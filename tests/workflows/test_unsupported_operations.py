@@ -82,7 +82,7 @@ def outcome(body):
         "logging.info('%s', zip(text))",
         *UNSENDABLE,
         "return f'{datetime.now(UTC):%s}'",
-        "datetime.strptime(text, '%j')",
+        "datetime.strptime(text, '%C')",
         "datetime.fromtimestamp(n)",
         "datetime(2026, 1, n).timestamp()",
         "datetime(2026, 1, 1).timestamp()",

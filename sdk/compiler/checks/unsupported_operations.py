@@ -26,8 +26,8 @@ from konik.sdk.values.records import is_record, library_of, record_of
 
 _MOVE = "Move this into a @task"
 _DIRECTIVE = re.compile(r"%[-:_^#0EO]?.?", re.DOTALL)
-_WRITTEN_TIME = re.compile(r"%[%aAbBcdDefFGHIjmMprRSTuUVwWxXyYzZ]|%-[dHIjmMS]")
-_PARSED_TIME = re.compile(r"%[%aAbBcdDefFHImMprRSTxXyYz]")
+_WRITTEN_TIME = re.compile(r"%[%aAbBcdDefFGhHIjklmMpPrRSTuUVwWxXyYzZ]|%-[dHIjmMS]|%:z")
+_PARSED_TIME = re.compile(r"%[%aAbBcdDefFGHIjklmMpPrRSTuUVwWxXyYzZ]")
 _LOCAL_NUMBER = re.compile(r"(.?[<>=^])?[-+ #\d.]*n")
 _GROUPED_FRACTION = re.compile(r"(.?[<>=^])?[-+ z#\d,_]*\.\d*[,_].?")
 _PERCENT_FIELD = re.compile(r"%(?:\([^)]*\))?[-+ #\d.*]*(.)")

@@ -1,14 +1,14 @@
 """Formatting and parsing of dates and times, without the C library, the locale or the host's parsers."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import unsupported, value_error
 from konik.statemachine.programs.meter import Meter
-from konik.statemachine.programs.strings.unicode import string_repr
+from konik.statemachine.programs.strings.unicode import classifiable, string_repr
 from konik.statemachine.yielding import paced_for
 
 _DAYS: Final = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split()
@@ -61,14 +61,23 @@ _DIRECTIVES: Final[dict[str, Callable[[datetime], str]]] = {
 }
 _WRITTEN_SHORTHANDS: Final = {"c": "%a %b %e %H:%M:%S %Y", "r": "%I:%M:%S %p", "x": "%m/%d/%y", "X": "%H:%M:%S"}
 """As in the C locale, which Python has unless a program calls `setlocale`."""
+_FURTHER_DIRECTIVES: Final[dict[str, Callable[[datetime], str]]] = {
+    "h": _DIRECTIVES["b"],
+    "k": lambda moment: f"{moment.hour:2}",
+    "l": lambda moment: f"{moment.hour % 12 or 12:2}",
+    "P": lambda moment: _DIRECTIVES["p"](moment).lower(),
+    ":z": lambda moment: moment.isoformat(timespec="seconds")[19:],
+}
 _UNPADDED: Final = frozenset(f"-{letter}" for letter in "dHIjmMS")
 _DIRECTIVE: Final = re.compile(r"%(-?.?)", re.DOTALL)
+_FURTHER_DIRECTIVE: Final = re.compile(r"%(:z|-?.?)", re.DOTALL)
 
 
 def strftime(meter: Meter, value: date | time, template: str) -> str:
     meter.spend(10 + len(template) // 4 + 20 * template.count("%"))
     clock = value if isinstance(value, datetime | time) else datetime.combine(value, time())
     moment = clock if isinstance(clock, datetime) else datetime.combine(date(1900, 1, 1), clock)
+    has_further = version.FURTHER_TIME_FORMATS.is_in(meter.language)
 
     def expand(found: re.Match[str]) -> str:
         if found[1] == "Z":
@@ -77,11 +86,13 @@ def strftime(meter: Meter, value: date | time, template: str) -> str:
             return str(int(_DIRECTIVES[found[1][1]](moment)))
         if found[1] in _WRITTEN_SHORTHANDS and version.TIME_SHORTHANDS.is_in(meter.language):
             return strftime(meter, value, _WRITTEN_SHORTHANDS[found[1]])
+        if found[1] in _FURTHER_DIRECTIVES and has_further:
+            return _FURTHER_DIRECTIVES[found[1]](moment)
         if found[1] not in _DIRECTIVES:
             raise unsupported(f"the strftime directive {found[0]}")
         return _DIRECTIVES[found[1]](moment)
 
-    text = _DIRECTIVE.sub(paced_for(template, expand), template)
+    text = (_FURTHER_DIRECTIVE if has_further else _DIRECTIVE).sub(paced_for(template, expand), template)
     meter.spend_text(len(text))
     return text
 
@@ -170,22 +181,37 @@ def _parse_offset(text: str) -> timezone:
     return timezone(-offset if text[0] == "-" else offset)
 
 
+def _any_of(names: Iterable[str]) -> str:
+    return f"(?a:{'|'.join(names)})"  # Without the flag, a long s would match an s.
+
+
 _PATTERNS: Final = {
     "Y": r"\d{4}",
     "y": r"\d\d",
     "m": r"1[0-2]|0[1-9]|[1-9]",
-    "b": "|".join(month[:3] for month in _MONTHS),
-    "B": "|".join(_MONTHS),
+    "b": _any_of(month[:3] for month in _MONTHS),
+    "B": _any_of(_MONTHS),
     "d": r"3[01]|[12]\d|0[1-9]|[1-9]| [1-9]",
-    "a": "|".join(day[:3] for day in _DAYS),
-    "A": "|".join(_DAYS),
+    "a": _any_of(day[:3] for day in _DAYS),
+    "A": _any_of(_DAYS),
     "H": r"2[0-3]|[01]\d|\d",
     "I": r"1[0-2]|0[1-9]|[1-9]",
     "p": "AM|PM",
     "M": r"[0-5]\d|\d",
     "S": r"6[01]|[0-5]\d|\d",
-    "f": r"\d{1,6}",
+    "f": "[0-9]{1,6}",
     "z": r"[-+]\d\d(?::[0-5]\d(?::[0-5]\d)?|[0-5]\d(?:[0-5]\d)?)|(?-i:Z)",
+}
+_FURTHER_PATTERNS: Final = {
+    "H": _PATTERNS["H"] + r"| \d",
+    "I": _PATTERNS["I"] + "| [1-9]",
+    "j": r"36[0-6]|3[0-5]\d|[12]\d\d|0[1-9]\d|00[1-9]|[1-9]\d|0[1-9]|[1-9]",
+    "G": r"\d{4}",
+    **dict.fromkeys("UW", r"5[0-3]|[0-4]\d|\d"),
+    "V": r"5[0-3]|0[1-9]|[1-4]\d|\d",
+    "u": "[1-7]",
+    "w": "[0-6]",
+    "Z": _any_of(["UTC", "GMT"]),  # Python also takes the names of the machine's zone, and a run has none.
 }
 _PARSED_SHORTHANDS: Final = {
     **_WRITTEN_SHORTHANDS,
@@ -193,23 +219,26 @@ _PARSED_SHORTHANDS: Final = {
     "D": "%m/%d/%y",
     "e": "%d",
     "F": "%Y-%m-%d",
+    "k": "%H",
+    "l": "%I",
+    "P": "%p",
     "R": "%H:%M",
     "T": "%H:%M:%S",
 }
-_SAME_FIELD: Final = {"y": "Y", "b": "m", "B": "m", "I": "H"}
+_SAME_FIELD: Final = {"y": "Y", "b": "m", "B": "m", "I": "H", "W": "U"}
+_DAY_NUMBERS: Final = {day[:3].lower(): number for number, day in enumerate(_DAYS)}
 _MONTH_NUMBERS: Final = {month[:3].lower(): number for number, month in enumerate(_MONTHS, 1)}
 
 
 def strptime(meter: Meter, text: str, template: str) -> datetime:
-    if max(len(text), len(template)) > _ISO_LENGTH_MAX or not (text.isascii() and template.isascii()):
-        raise unsupported(f"strptime of text that is not ASCII or is longer than {_ISO_LENGTH_MAX} characters")
-    expanded = _without_shorthands(meter, template)
+    _require_parsable(meter, text, template)
+    expanded = _without_shorthands(meter, classifiable(meter, template))
     meter.spend(100 + 4 * len(expanded))
-    fields = _match_template(meter, text, _steps(expanded))
+    fields = _match_template(meter, classifiable(meter, text), _steps(meter, expanded))
     if fields is None:
-        raise value_error(f"time data {text!r} does not match format {template!r}")
+        raise value_error(f"time data {string_repr(meter, text)} does not match format {string_repr(meter, template)}")
     if fields["rest"]:
-        raise value_error(f"unconverted data remains: {fields['rest']}")
+        raise value_error(f"unconverted data remains: {text[-len(fields['rest']) :]}")
     # As in POSIX and Python, `%y` reads 69 to 99 as 1969 to 1999, and 0 to 68 as 2000 to 2068.
     year = int(fields["y"]) + (2000 if int(fields["y"]) < 69 else 1900) if "y" in fields else int(fields.get("Y", 1900))
     name = fields.get("b") or fields.get("B")
@@ -219,11 +248,61 @@ def strptime(meter: Meter, text: str, template: str) -> datetime:
         hour = int(fields["I"]) % 12 + (12 if fields.get("p", "").lower() == "pm" else 0)
     clock = checked_time(hour, int(fields.get("M", 0)), int(fields.get("S", 0)), int(fields.get("f", "").ljust(6, "0")))
     zone = _parse_offset(fields["z"]) if "z" in fields else None
-    return datetime.combine(checked_date(year, month, int(fields.get("d", 1))), clock, zone)
+    if zone is not None and "Z" in fields:
+        zone = timezone(zone.utcoffset(None), fields["Z"])
+    day = _counted_day(year, fields) or checked_date(year, month, int(fields.get("d", 1)))
+    return datetime.combine(day, clock, zone)
+
+
+def _require_parsable(meter: Meter, text: str, template: str) -> None:
+    if not version.FURTHER_TIME_FORMATS.is_in(meter.language):
+        return _legacy_require_parsable(text, template)
+    if len(template) > _ISO_LENGTH_MAX:
+        raise unsupported(f"a strptime format that is longer than {_ISO_LENGTH_MAX} characters")
+    meter.spend_text(len(text))
+
+
+def _counted_day(year: int, fields: dict[str, str]) -> date | None:
+    """Returns the day that the fields give by its number in the year, or by a week and a weekday."""
+    weekday = _weekday(fields)
+    week = fields.get("U") or fields.get("W")
+    is_iso = "G" in fields or "V" in fields
+    if is_iso and ("G" not in fields or "V" not in fields or weekday is None or "j" in fields):
+        raise value_error("the ISO directives '%G' and '%V' must be used together, with a weekday and without '%j'")
+    if "j" in fields:
+        return date.fromordinal(checked_date(year, 1, 1).toordinal() + int(fields["j"]) - 1)
+    if weekday is None:
+        return None
+    if week is None:
+        return date.fromisocalendar(int(fields["G"]), int(fields["V"]), weekday + 1) if is_iso else None
+    new_year = checked_date(year, 1, 1)
+    shift = int("U" in fields)  # These weeks start on Sunday.
+    first_weekday = (new_year.weekday() + shift) % 7
+    start = -first_weekday if int(week) == 0 else -first_weekday % 7 + 7 * (int(week) - 1)
+    return date.fromordinal(new_year.toordinal() + start + (weekday + shift) % 7)
+
+
+def _weekday(fields: dict[str, str]) -> int | None:
+    """Returns the last weekday among the fields. Monday is 0."""
+    for letter, text in reversed(fields.items()):
+        if letter in ("a", "A"):
+            return _DAY_NUMBERS[text[:3].lower()]
+        if letter in ("u", "w"):
+            return (int(text) - 1) % 7
+    return None
 
 
 _COMPILED: Final = {letter: re.compile(pattern, re.IGNORECASE) for letter, pattern in _PATTERNS.items()}
+_FURTHER_COMPILED: Final = _COMPILED | {
+    letter: re.compile(pattern, re.IGNORECASE) for letter, pattern in _FURTHER_PATTERNS.items()
+}
 _FIELD_LENGTH_MAX: Final = 9
+_CHARACTERS_PER_UNIT: Final = 128
+"""A step may copy the text. This exceeds the length that earlier language versions accept, so their fuel stays."""
+
+
+def _patterns(meter: Meter) -> dict[str, re.Pattern[str]]:
+    return _FURTHER_COMPILED if version.FURTHER_TIME_FORMATS.is_in(meter.language) else _COMPILED
 
 
 def _without_shorthands(meter: Meter, template: str) -> str:
@@ -232,11 +311,12 @@ def _without_shorthands(meter: Meter, template: str) -> str:
     return _DIRECTIVE.sub(lambda found: _PARSED_SHORTHANDS.get(found[1], found[0]), template)
 
 
-def _steps(template: str) -> list[str]:
+def _steps(meter: Meter, template: str) -> list[str]:
     """Splits a template into directives, single blanks for runs of white space, and other characters."""
     steps = [" " if step.isspace() else step for step in re.findall(r"%.?|\s+|.", template, re.DOTALL)]
     letters = [step[1:] for step in steps if step[0] == "%" and step != "%%"]
-    if not set(letters) <= _PATTERNS.keys() or len({_SAME_FIELD.get(each, each) for each in letters}) < len(letters):
+    is_repeating = len({_SAME_FIELD.get(letter, letter) for letter in letters}) < len(letters)
+    if is_repeating or not set(letters) <= _patterns(meter).keys():
         raise unsupported(f"the strptime format {template!r}")
     return steps
 
@@ -244,8 +324,9 @@ def _steps(template: str) -> list[str]:
 def _match_template(meter: Meter, text: str, steps: list[str]) -> dict[str, str] | None:
     """Matches with backtracking, longest field first. A regular expression per template could not be metered."""
     pending: list[tuple[int, int, dict[str, str]]] = [(0, 0, {})]
+    patterns = _patterns(meter)
     while pending:
-        meter.spend(25)
+        meter.spend(25 + len(text) // _CHARACTERS_PER_UNIT)
         number, at, fields = pending.pop()
         if number == len(steps):
             return {**fields, "rest": text[at:]}
@@ -260,6 +341,14 @@ def _match_template(meter: Meter, text: str, steps: list[str]) -> dict[str, str]
             if step == "%z" and version.OPTIONAL_OFFSETS.is_in(meter.language):
                 pending.append((number + 1, at, fields))
             for end in range(at + 1, min(at + _FIELD_LENGTH_MAX, len(text)) + 1):
-                if _COMPILED[step[1]].fullmatch(text, at, end):
+                if patterns[step[1]].fullmatch(text, at, end):
                     pending.append((number + 1, end, {**fields, step[1]: text[at:end]}))
     return None
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_require_parsable(text: str, template: str) -> None:
+    if max(len(text), len(template)) > _ISO_LENGTH_MAX or not (text.isascii() and template.isascii()):
+        raise unsupported(f"strptime of text that is not ASCII or is longer than {_ISO_LENGTH_MAX} characters")

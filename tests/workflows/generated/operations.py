@@ -105,8 +105,8 @@ CLASSES = {
     "uuid.UUID": "UUID",
     "zoneinfo.ZoneInfo": "ZoneInfo",
 }
-PARTIAL = re.compile(r"strptime|Access\(")
-"""These may raise Unsupported: for text that is not ASCII, and for bits that a flag does not define."""
+PARTIAL = re.compile(r"Access\(")
+"""This may raise Unsupported, for bits that a flag does not define."""
 
 
 def _module(body):
