@@ -162,17 +162,36 @@ def _compress(runtime: Runtime, /, data: Value, selectors: Value) -> Iterator:
     return Lazy(runtime, "itertools.compress", produce)
 
 
-@_tool("filterfalse")
-def _filterfalse(runtime: Runtime, test: Lambda | None, iterable: Value, /) -> Iterator:
+def _skipping(runtime: Runtime, name: str, iterable: Value, is_skipped: Callable[[Value], bool]) -> Iterator:
     source = iterator(runtime, iterable)
 
     def produce() -> Value:
         while (item := source.advance(runtime)) is not DONE:
-            if not truth(item if test is None else test(item)):
+            if not is_skipped(item):
                 break
         return item
 
-    return Lazy(runtime, "itertools.filterfalse", produce)
+    return Lazy(runtime, name, produce)
+
+
+@_tool("filterfalse")
+def _filterfalse(runtime: Runtime, test: Lambda | None, iterable: Value, /) -> Iterator:
+    def is_skipped(item: Value) -> bool:
+        return truth(item if test is None else test(item))
+
+    return _skipping(runtime, "itertools.filterfalse", iterable, is_skipped)
+
+
+@_tool("dropwhile")
+def _dropwhile(runtime: Runtime, test: Lambda, iterable: Value, /) -> Iterator:
+    is_dropping = True
+
+    def is_skipped(item: Value) -> bool:
+        nonlocal is_dropping
+        is_dropping = is_dropping and truth(test(item))
+        return is_dropping
+
+    return _skipping(runtime, "itertools.dropwhile", iterable, is_skipped)
 
 
 @_tool("takewhile")
@@ -188,22 +207,6 @@ def _takewhile(runtime: Runtime, test: Lambda, iterable: Value, /) -> Iterator:
         return DONE if is_over else item
 
     return Lazy(runtime, "itertools.takewhile", produce)
-
-
-@_tool("dropwhile")
-def _dropwhile(runtime: Runtime, test: Lambda, iterable: Value, /) -> Iterator:
-    source = iterator(runtime, iterable)
-    is_dropping = True
-
-    def produce() -> Value:
-        nonlocal is_dropping
-        while (item := source.advance(runtime)) is not DONE:
-            is_dropping = is_dropping and truth(test(item))
-            if not is_dropping:
-                break
-        return item
-
-    return Lazy(runtime, "itertools.dropwhile", produce)
 
 
 @_tool("starmap")
