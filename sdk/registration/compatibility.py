@@ -64,6 +64,8 @@ class Problem(NamedTuple):
     """The change would be compatible as two changes, but it looks like one that is not."""
     is_new_member: bool = False
     """The reader lacks a member of an enum or a union, and would not take it for another one."""
+    is_unnoticed_member: bool = False
+    """A run would take a member of a task's result for another one, or would pass on one that it lacks."""
 
 
 class _Wording(NamedTuple):
@@ -223,8 +225,10 @@ class _Comparison:
         effect = self.wording.refused if self.is_reader_new else self.wording.unreadable
         effect = "so a value would be misread as another value without an error" if _SILENT_MISFIT in found else effect
         text = self.wording.retyped.format(place=place, old=old, new=new, effect=effect)
-        is_new_member = all(each.is_new_member for each in found if not each.text)
-        return [*named, Problem(text, _SILENT_MISFIT in found, is_new_member=is_new_member)]
+        unnamed = [each for each in found if not each.text]
+        is_new = all(each.is_new_member for each in unnamed)
+        is_unnoticed = not is_new and all(each.is_new_member or each.is_unnoticed_member for each in unnamed)
+        return [*named, Problem(text, _SILENT_MISFIT in found, is_new_member=is_new, is_unnoticed_member=is_unnoticed)]
 
     def _compare(self, written: Type, read: Type) -> list[Problem]:
         match written, read:
@@ -381,12 +385,14 @@ class _Comparison:
         # A union that was ambiguous before has caused a warning, and is no worse now.
         known = Overlaps(self.writer, self.writer).rivals(written, given, index, is_exact=True)
         # A program's types describe no marked or converted member. The task's own signature is judged for those.
-        return found[meant] + [_taken(written, each) for each in rivals if each not in (*known, UNKNOWN)]
+        return found[meant] + [
+            _taken(written, each, self.is_result) for each in rivals if each not in (*known, UNKNOWN)
+        ]
 
     def _takers(self, written: Type, members: Iterable[Type]) -> list[Problem]:
         """Returns a problem for each member as which a run would read a new one."""
         overlaps = OverlapsInRun(self.writer, self.reader)
-        return [_taken(written, each) for each in members if overlaps.exists(written, each)]
+        return [_taken(written, each, self.is_result) for each in members if overlaps.exists(written, each)]
 
     # Enums
 
@@ -492,7 +498,9 @@ def _unless(is_fitting: bool) -> list[Problem]:
 
 def _unseen(found: list[Problem]) -> list[Problem]:
     """For the inside of a value that a run only passes on. The cluster would not notice a new member there."""
-    return [each._replace(is_new_member=False) for each in found]
+    return [
+        each._replace(is_new_member=False, is_unnoticed_member=True) if each.is_new_member else each for each in found
+    ]
 
 
 def _are_same(one: Described, other: Described) -> bool:
@@ -511,10 +519,10 @@ def _are_same(one: Described, other: Described) -> bool:
     return trimmed(one, other) == trimmed(other, one)
 
 
-def _taken(written: Type, rival: Type) -> Problem:
+def _taken(written: Type, rival: Type, is_result: bool = False) -> Problem:
     one, other = type_text(written), type_text(rival)
     text = f"{one} and {other} can have the same JSON, so a value of type {one} could arrive as type {other}"
-    return Problem(text, is_silent=True)
+    return Problem(text, is_silent=True, is_unnoticed_member=is_result)
 
 
 def _single_values(type: Type) -> list[Type]:

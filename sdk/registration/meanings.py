@@ -264,7 +264,9 @@ class _Change:
                 found = forward(old, new, place) if key[0] == "input" else _both_ways(old, new, place)
                 yield from self._refusal(key, subject, _silent(found))
         for name in self._served_calls(current):
-            yield from self._refusal(("task", name), subject, _silent(call_problems(called[name], self._calls[name])))
+            found = _silent(call_problems(called[name], self._calls[name]))
+            # Only runs read a task's result, and `against` has checked those.
+            yield from self._refusal(("task", name), subject, [each for each in found if not each.is_unnoticed_member])
 
     def _renames(
         self, version: InUse, theirs: Mapping[Key, Described], shares_task: bool

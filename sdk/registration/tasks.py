@@ -2,7 +2,7 @@
 
 import copy
 import inspect
-from collections.abc import Iterable
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from types import NoneType
@@ -99,11 +99,12 @@ async def register_task(
     *,
     force: bool = False,
     for_jobs: bool = False,
+    replaced: Collection[str] = (),
 ) -> int:
     """Returns the revision of the TaskDef that has this signature, or 0 on LittleHorse, which has no revisions.
 
     Unless `force`, it raises AlreadyExists for an incompatible change. A worker and a job's caller pass `for_jobs`,
-    which allows any change of a task that `has_only_jobs`.
+    which allows any change of a task that `has_only_jobs`. `replaced` names the workflows that get new versions.
     """
     signature, request = Signature.of(task), task.definition()
     request.fingerprint, request.signature = signature.fingerprint, signature.text()
@@ -121,7 +122,7 @@ async def register_task(
         if request.follows_revision == latest:  # LittleHorse has ignored the field.
             await client.put_task_def(task.definition())
             return 0
-        change = await _change(client, task, signature, stored)
+        change = await _change(client, task, signature, stored, replaced)
         if change.problems and not force and for_jobs and await has_only_jobs(client, task):
             log.warning(
                 "The task %s has changed incompatibly: %s. Jobs with the earlier signature wait for a worker that has "
@@ -186,14 +187,16 @@ async def _mark_forced(client: ApiClient, accepted: PutTaskDefRequest, stored: T
             await unchanged.put(client, "PutTaskDef", request, TaskDef)
 
 
-async def register_call(client: MetadataClient, task: Task[Any], *, force: bool, for_jobs: bool = False) -> int:
+async def register_call(
+    client: MetadataClient, task: Task[Any], *, force: bool, for_jobs: bool = False, replaced: Collection[str] = ()
+) -> int:
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
     revision that fits. If none does, `force` registers it like any task, for a Python worker that is to follow.
     """
     if not is_stub(task):
-        return await register_task(client, task, force=force, for_jobs=for_jobs)
+        return await register_task(client, task, force=force, for_jobs=for_jobs, replaced=replaced)
     stored = await _stored(client, task)
     if stored is None or not stored.revisions and not task_def_differences(task.definition(), stored):
         if stored is None or await unchanged.response(client, task.definition(), TaskDef) is None:
@@ -208,22 +211,36 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
     return await register_task(client, task, force=force)
 
 
-async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfSpec] = ()) -> TaskChange | None:
+async def task_change(client: ApiClient, task: Task[Any], replaced: Sequence[WfSpec] = ()) -> TaskChange | None:
     """Returns how `register_call` would change an existing TaskDef, or the calls of the `replaced` versions."""
     stored, signature = await _stored(client, task), Signature.of(task)
-    calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
-    called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
+    names = [spec.id.name for spec in replaced]
+    called = min(_called_revisions(task, replaced), default=0)
     if stored is not None and is_stub(task) and not revision_of(stored, signature):
         return _unserved(task, stored) if _served_revision(task, stored) is None else None
     if stored is not None and 0 < called < revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])
-        return replace(await _change(client, task, signature, earlier), is_registered=True)
+        return replace(await _change(client, task, signature, earlier, names), is_registered=True)
     if stored is None or revision_of(stored, signature):
         return None
     first = _revisions(stored)[0]
     if not first.fingerprint and not _type_differences(task.definition(), first):
         return None
-    return await _change(client, task, signature, stored)
+    return await _change(client, task, signature, stored, names)
+
+
+def _called_revisions(task: Task[Any], specs: Sequence[WfSpec]) -> set[int]:
+    """Returns the revisions of the task that these versions call. 0 stands for the first one that fits."""
+    calls = (call for spec in specs for node in nodes_of(spec) for call in task_calls(node))
+    return {call.task_def_revision for call in calls if call.task_def_id.name == task.name}
+
+
+async def _is_in_use(client: ApiClient, task: Task[Any], revision: int, replaced: Collection[str]) -> bool:
+    """Whether a version that can still run calls this revision. New jobs will have the new one."""
+    with suppress(PermissionDenied):
+        versions = await in_use(client, [*replaced, TASK_PREFIX + task.name])
+        return not _called_revisions(task, [version.spec for version in versions]).isdisjoint((0, revision))
+    return True
 
 
 async def stored_revision(client: ApiClient, task: Task[Any]) -> int:
@@ -253,10 +270,12 @@ def _revisions(stored: TaskDef) -> list[TaskDefRevision]:
     return list(stored.revisions) or [TaskDefRevision(input_vars=stored.input_vars, return_type=stored.return_type)]
 
 
-async def _change(client: ApiClient, task: Task[Any], signature: Signature, stored: TaskDef) -> TaskChange:
+async def _change(
+    client: ApiClient, task: Task[Any], signature: Signature, stored: TaskDef, replaced: Collection[str]
+) -> TaskChange:
     """Compares with every revision, because compatibility with the latest one does not imply it with the others."""
     revisions, problems, fits = _revisions(stored), list[Problem](), True
-    for revision in reversed(revisions):
+    for number, revision in reversed(list(enumerate(revisions, start=1))):
         old = Signature.parse(revision.signature) if revision.signature else None
         served = compatibility.as_served(old, signature) if old else signature
         if served != signature and await is_upgrading(client):  # Its nodes would not ask for a plain result.
@@ -264,6 +283,8 @@ async def _change(client: ApiClient, task: Task[Any], signature: Signature, stor
         found = compatibility.problems(old, served, is_previous=revision is revisions[-1]) if old else []
         if any(each.is_new_member for each in found) and not await is_upgrading(client):
             found = compatibility.unless_held(found)
+        if any(each.is_unnoticed_member for each in found) and not await _is_in_use(client, task, number, replaced):
+            found = [each for each in found if not each.is_unnoticed_member]
         on_the_wire = list(map(Problem, _type_problems(task, signature, served, revision)))
         fits = not on_the_wire and not (old and found and not compatibility.fits(old, served))
         problems = found or on_the_wire if not problems or not fits else problems

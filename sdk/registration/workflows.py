@@ -168,7 +168,8 @@ class _Registration:
             )
             self.specs[name] = known
             return
-        revisions = await _register_definitions(client, workflow, is_known=known is not None, force=self.force)
+        names = [each.request.name for each in self.workflows]
+        revisions = await _register_definitions(client, workflow, names, is_known=known is not None, force=self.force)
         await _register_events(client, workflow, self.workflows, force=self.force)
         self.specs[name] = spec = await self._put(workflow, revisions, current)
         if declarations.is_placeholder(workflow, self.workflows):
@@ -325,11 +326,13 @@ async def _register_structs(client: MetadataClient, kinds: Sequence[type], *, un
 
 
 async def _register_definitions(
-    client: MetadataClient, workflow: CompiledWorkflow, *, is_known: bool, force: bool
+    client: MetadataClient, workflow: CompiledWorkflow, replaced: Sequence[str], *, is_known: bool, force: bool
 ) -> dict[str, int]:
-    """Returns the revision of each task."""
+    """Returns the revision of each task. `replaced` names all workflows that are being registered."""
     await _register_structs(client, workflow.structs, unless_known=is_known)
-    revisions = {task.name: await register_call(client, task, force=force) for task in workflow.tasks}
+    revisions = {
+        task.name: await register_call(client, task, force=force, replaced=replaced) for task in workflow.tasks
+    }
     for thrown in workflow.thrown:
         if await unchanged.response(client, thrown, WorkflowEventDef) is None:
             await client.put_workflow_event_def(thrown)

@@ -1,10 +1,12 @@
 """A task's result can gain a member of an enum or a union. A run of older code that gets one is held."""
 
+import asyncio
 from datetime import timedelta
 
 import pytest
 
-from konik.sdk import DeployError
+from konik.sdk import AlreadyExists, DeployError, workflow
+from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.workflows.shop import release
@@ -113,23 +115,56 @@ def test_so_is_a_run_of_a_stored_program(tmp_path):
     assert run.result == repr(new.load(True))
 
 
-@pytest.mark.parametrize(
-    ("before", "after"),
-    [
-        ("Card | Bank", "Card | Bank | Voucher"),
-        ("Status | str", "Status | str"),
-        ("str | None", "str | date | None"),
-        ("Order | Row", "Order | Row"),
-        ("Card | deque[int]", "Card | deque[int] | Wallet"),
-    ],
-)
-def test_a_member_that_older_code_would_take_for_another_one_is_refused(tmp_path, before, after):
-    old, new = releases(tmp_path, before, after, "None", "None")
+UNNOTICED = [
+    ("Card | Bank", "Card | Bank | Voucher", "can have the same JSON"),
+    ("Status | str", "Status | str", "can have the same JSON"),
+    ("str | None", "str | date | None", "can have the same JSON"),
+    ("Order | Row", "Order | Row", "can have the same JSON"),
+    ("Card | deque[int]", "Card | deque[int] | Wallet", "can have the same JSON"),
+    ("deque[Status]", "deque[Status]", "older runs cannot read"),
+]
+
+
+@pytest.mark.parametrize(("before", "after", "reason"), UNNOTICED)
+def test_a_member_that_a_run_would_not_notice_is_refused_only_while_one_is_live(tmp_path, before, after, reason):
+    old, new = releases(tmp_path, before, after, "None", "None", shown="str(found is None)")
+    cluster = Cluster(old.check)
+    run = cluster.start(old.check, True)
+    with pytest.raises(DeployError, match=reason):
+        cluster.deploy(new.check)
+    run.terminate()
+    cluster.deploy(new.check)
+
+
+@pytest.fixture
+def dated(tmp_path):
+    return releases(tmp_path, "str | None", "str | date | None", "None", "None")
+
+
+def test_such_a_member_is_refused_while_another_workflow_calls_the_old_task(dated):
+    old, new = dated
+
+    @workflow
+    def other() -> bool:
+        return old.load(True) is None
+
     with pytest.raises(DeployError, match="can have the same JSON"):
-        Cluster(old.check).deploy(new.check)
+        Cluster(old.check, other).deploy(new.check)
 
 
-def test_a_member_inside_a_value_that_the_run_does_not_read_is_refused(tmp_path):
-    old, new = releases(tmp_path, "deque[Status]", "deque[Status]", "None", "None", shown="str(found is None)")
-    with pytest.raises(DeployError, match="older runs cannot read"):
-        Cluster(old.check).deploy(new.check)
+def test_its_worker_is_refused_until_the_deploy_has_replaced_the_old_code(dated):
+    old, new = dated
+    cluster = Cluster(old.check)
+    with pytest.raises(AlreadyExists, match="can have the same JSON"):
+        asyncio.run(register_served(cluster.client(), [new.load]))
+    cluster.deploy(new.check)
+    assert asyncio.run(register_served(cluster.client(), [new.load])) == [2]
+
+
+def test_runs_that_know_such_a_member_do_not_block_a_later_change(tmp_path):
+    old, new = releases(tmp_path, "Card | Bank", "Card | Bank | Voucher", "None", "None")
+    _, latest = releases(tmp_path, "None", "Card | Bank | Voucher | Wallet", "None", "None")
+    cluster = Cluster(old.check)
+    cluster.deploy(new.check)
+    cluster.start(new.check, True)
+    assert cluster.deploy(latest.check, migrate=True).moved == 1
