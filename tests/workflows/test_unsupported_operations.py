@@ -178,9 +178,13 @@ def test_the_compiler_knows_the_directives_of_a_run():
 
     assert accepted(unsupported_operations._WRITTEN_TIME) == {
         *time_text._DIRECTIVES,
+        *time_text._FURTHER_DIRECTIVES,
         *time_text._WRITTEN_SHORTHANDS,
-    } ^ {"%", "Z"}
-    assert accepted(unsupported_operations._PARSED_TIME) == {*time_text._PATTERNS, *time_text._PARSED_SHORTHANDS}
+    } ^ {"%", ":z", "Z"}
+    assert accepted(unsupported_operations._PARSED_TIME) == {
+        *time_text._FURTHER_COMPILED,
+        *time_text._PARSED_SHORTHANDS,
+    }
 
 
 MODELS = """
