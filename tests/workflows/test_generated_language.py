@@ -52,6 +52,7 @@ def test_every_kind_of_syntax_and_every_name_is_written(texts):
     inner = {operation.__name__ for operation in library_operations.ALL}  # Only the SDK's workflow code names them.
     names = {each.rpartition(".")[2] for each in (*FUNCTIONS, *LIBRARY.methods, *LIBRARY.attributes, *constructs)}
     names -= inner | {"getattr", "hasattr", "print"}  # See FUNCTIONS. test_ported_code.py reads the lines of `print`.
+    names -= {"exc_info", "format_exc", "print_exc"}  # test_logs.py reads their lines.
     assert names - {getattr(node, "attr", getattr(node, "id", "")) for node in nodes} == set()
 
 

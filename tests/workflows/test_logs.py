@@ -11,7 +11,7 @@ from tests.workflows.python import locally, module_of
 pytestmark = pytest.mark.slow
 
 HEAD = """
-import asyncio, logging, pathlib, structlog
+import asyncio, logging, pathlib, structlog, sys, traceback
 from dataclasses import dataclass
 from typing import Annotated
 from loguru import logger
@@ -57,6 +57,9 @@ LINES = {
     CAUGHT + "plain.exception('failed')\n plain.info('failed', exc_info=error)": [FAILED, FAILED],
     CAUGHT + "for shown in (True, False):\n  plain.info('failed', exc_info=shown)": [FAILED, "failed"],
     CAUGHT + "structured.exception('failed')\n logger.opt(exception=error).info('failed')": [FAILED, FAILED],
+    CAUGHT + "plain.error('failed', exc_info=sys.exc_info())": [FAILED],
+    CAUGHT + "plain.error('%s', traceback.format_exc())\n traceback.print_exc()": ["ValueError: bad x"] * 2,
+    CAUGHT + "logger.error(f'{n} {traceback.format_exc()}')": ["2 ValueError: bad x"],
     "structured.info('got %d', n, a=1, **{'b': [n]})\nawait billing.ainfo(event='b')": [
         "got 2 a=1 b=[2]",
         "b team='billing'",
@@ -106,6 +109,27 @@ def test_each_method_has_its_level():
     assert [level for level, _ in logs_of(flow_of(body, "debug_logs=True"))] == ["WARNING", "DEBUG", "INFO", "ERROR"]
 
 
+@pytest.mark.parametrize(
+    ("body", "levels"),
+    [
+        ("for level in (5, 20, 35, 40, 60):\n plain.log(level, 'got %s', n)", "INFO WARNING ERROR CRITICAL"),
+        ("for i in range(n):\n log = plain.error if i else plain.info\n log('got %s', n)", "INFO ERROR"),
+        ("log = plain.info\nif n:\n log = plain.warning\nawait check('ok')\nlog('got %s', n)", "WARNING"),
+        ("{1: plain.info, 2: plain.error}[n]('got %s', n)", "ERROR"),
+    ],
+)
+def test_a_level_can_depend_on_the_run(body, levels):
+    assert logs_of(flow_of(body)) == [(level, "got 2") for level in levels.split()]
+
+
+@pytest.mark.parametrize(
+    "use", ["plain.info(await check(traceback.format_exc()))", "text = traceback.format_exc()", "print(sys.exc_info())"]
+)
+def test_a_traceback_that_may_leave_the_log_is_refused(use):
+    with pytest.raises(WorkflowSyntaxError, match="needs a traceback"):
+        flow_of(CAUGHT + use).compile()
+
+
 DEBUG_CALLS = [
     "plain.debug('%s', {})",
     "logging.debug(f'{{{}}}')",
@@ -152,6 +176,9 @@ def test_a_message_that_does_not_fit_its_arguments_does_not_fail_the_run():
         "logger.info('{pin}', pin=pin)",
         "log = structured.bind(pin=pin)\nawait check('ok')\nnote(log)",
         "seen = []\nlog = logger.bind(seen=seen)\nseen.append(pin)\nawait check('ok')\nnote(log)",
+        "try:\n await check(pin)\nexcept ValueError:\n await check('ok')\n traceback.print_exc()",
+        "plain.log(10 * n, 'a %s', pin)",
+        "try:\n await check(pin)\nexcept ValueError:\n await check('ok')\n plain.error(traceback.format_exc())",
         "try:\n await check(pin)\nexcept ValueError:\n await check('ok')\n plain.exception('failed')",
     ],
 )

@@ -251,6 +251,8 @@ class Translator:
     """Whether some IR is right only if they cannot."""
     debug_logs: bool = False
     """Whether log lines below INFO are stored. No logger's level counts, because it differs between processes."""
+    logged: set[ast.AST] = field(default_factory=set)
+    """The syntax whose value only a log line gets."""
     has_awaitables: bool = False
     """Whether coroutines, asyncio tasks and semaphores are values, as they are in an `async def` workflow."""
     warnings: set[tuple[str, int, str]] = field(default_factory=set)

@@ -11,6 +11,7 @@ function is a name. A call of such a name compiles to one call for each function
 
 import ast
 import inspect
+import logging
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import MappingProxyType
@@ -95,9 +96,15 @@ def _type_for(functions: dict[str, object], to: Translator) -> type:
 
 def _is_function(value: object) -> bool:
     is_built_in = inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
+    if _is_log_method(value):
+        return True
     if isinstance(value, Closure):
         return not value.defaults  # A table has only its name, and could outlive those values.
     return isinstance(value, Task | Callee | BoundMethod) or inspect.isfunction(value) or is_built_in
+
+
+def _is_log_method(value: object) -> bool:
+    return inspect.ismethod(value) and isinstance(value.__self__, logging.Logger | logging.LoggerAdapter)
 
 
 def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:
@@ -114,6 +121,7 @@ def _name(function: Any, path: str, to: Translator) -> str:
     names = to.module.function_names
     is_bound = isinstance(function, BoundMethod)
     key = (function.scope, function.receiver.id, function.name) if is_bound else id(function)
+    key = function if _is_log_method(function) else key  # Python makes a new method object for each access.
     if key not in names:
         own = getattr(function.tree if isinstance(function, Closure) else function, "name", None)
         name = own if isinstance(own, str) else getattr(function, "__name__", "<lambda>")

@@ -8,6 +8,7 @@ import logging
 import operator
 import os
 import sys
+import traceback
 import types
 import typing
 from collections.abc import Callable, Hashable
@@ -596,6 +597,9 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     datetime.utcfromtimestamp: _utcfromtimestamp,
     **{operation: partial(_operation, operation) for operation in operations.ALL},
     print: logs.print_line,
+    sys.exc_info: logs.exc_info,
+    traceback.format_exc: logs.format_exc,
+    traceback.print_exc: logs.print_exc,
     primitives.run_id: partial(_of_run, "konik.run_id"),
     primitives.started_by: partial(_of_run, "konik.started_by"),
     primitives.ask: forms.ask,

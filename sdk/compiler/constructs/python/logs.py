@@ -7,6 +7,7 @@ import ast
 import inspect
 import logging
 import sys
+import traceback
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import PurePath
@@ -14,8 +15,8 @@ from typing import Any, cast, get_args
 
 from konik.api.programs import stages, tree, walker
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, keywords_of, saved
-from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
+from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, keywords_of, saved
+from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS, refusal_of
 from konik.sdk.compiler.constructs.python.operators import Keywords, arguments_with_dicts
 from konik.sdk.compiler.translation.envelopes import holds_envelope
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
@@ -73,7 +74,28 @@ def is_standard(called: Any) -> bool:
 
 
 def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
+    _mark_texts(node, to)
     arguments = arguments_of(node, to)
+    if name == "log" and arguments.positional and isinstance(arguments.positional[0], Computed):
+        _write_at_computed_level(saved(arguments, to), node, to)
+    else:
+        _write_standard(name, arguments, node, to)
+    return NONE
+
+
+def _write_at_computed_level(arguments: Arguments, node: ast.Call, to: Translator) -> None:
+    """A line's level is a constant, so the call is compiled for each level. Another number counts as the next lower."""
+    given, *rest = arguments.positional
+    chosen: ir.Block = []
+    for level in sorted(set(_LEVELS.values())):
+        with to.collecting(is_conditional=True) as block:
+            _write_standard("log", Arguments([Known(level), *rest], arguments.keywords), node, to)
+        is_reached = tree.Compare(">=", to.code(given, node), level)
+        chosen = block if level == logging.DEBUG else [ir.If(is_reached, block, chosen)]
+    to.emit(*chosen)
+
+
+def _write_standard(name: str, arguments: Arguments, node: ast.Call, to: Translator) -> None:
     has_fields = name == "exception" or not arguments.keywords.keys().isdisjoint({"extra", "exc_info"})
     unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS]
     if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
@@ -89,7 +111,6 @@ def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
     level = _level(name, _LEVELS, arguments.positional, node, to)
     entries = _entries(_with_exception(name, keywords), node, to) if has_fields else []
     _write(level, arguments.positional, entries, None, node, to)
-    return NONE
 
 
 def _looks_up_or_computes(operand: Operand) -> bool:
@@ -106,6 +127,7 @@ def print_line(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, "print() takes only constants for sep, end, file and flush. Write an f-string")
     if not any(file.value is each for each in (None, sys.stdout, sys.stderr)):
         raise to.refuse(node, "print() can write only to the run's history. Write the file in a @task")
+    _mark_texts(node, to)
     listed, item = expression(ast.copy_location(ast.Tuple(node.args, ast.Load()), node), to), to.local()
     to.use(Operation.TEXT, node, *(get_args(type_of(listed)) or [None]), is_logged=True)
     values = _printable(to.code(listed, node), to)
@@ -153,6 +175,7 @@ def call_method(library: type[BoundLogger], logger: Operand, name: str, node: as
     if is_async != (node is to.context.awaited):
         advice = f"is async. Write `await {spelled}(…)`" if is_async else "is not async. Call it without `await`"
         raise to.refuse(node, f"{spelled} {advice}")
+    _mark_texts(node, to)
     (logger, *positional), keywords = arguments_with_dicts(node, to, logger)
     bound = _bound_fields(library, logger, node, to)
     if name == "unbind":
@@ -271,6 +294,50 @@ def _exception(given: Operand, node: ast.AST, to: Translator) -> list[tree.Pair]
     is_exception = tree.IsInstance(to.let(value, given.code), ["exception:BaseException"])
     otherwise = tree.Choose(value, tree.DictDisplay(handled), tree.DictDisplay([]))
     return [_unpacked(tree.Choose(is_exception, tree.DictDisplay([tree.Pair("exception", value)]), otherwise))]
+
+
+# Tracebacks
+
+
+def _mark_texts(call: ast.Call, to: Translator) -> None:
+    """Records the expressions whose values can reach nothing but the line of this log call."""
+    pending: list[ast.AST] = [*call.args, *call.keywords]
+    for node in pending:
+        to.logged.add(node)
+        match node:
+            case ast.keyword() | ast.JoinedStr() | ast.FormattedValue() | ast.BinOp() | ast.Tuple() | ast.Dict():
+                pending += ast.iter_child_nodes(node)
+            case ast.Call(func=ast.Attribute(value=ast.Constant(), attr="format")):
+                pending += [*node.args, *node.keywords]
+            case _:
+                pass
+
+
+def format_exc(node: ast.Call, to: Translator) -> Operand:
+    """A run has only the last line of a traceback. That is no wrong result as long as only a log line gets it."""
+    if node not in to.logged or to.context.handled is None:
+        raise to.refuse(node, refusal_of(traceback.format_exc, ast.unparse(node.func)))
+    return _last_line(to.context.handled, to)
+
+
+def print_exc(node: ast.Call, to: Translator) -> Operand:
+    if to.context.handled is None or node.args or node.keywords:
+        raise to.refuse(node, refusal_of(traceback.print_exc, ast.unparse(node.func)))
+    _write(logging.ERROR, [_last_line(to.context.handled, to)], [], None, node, to)
+    return NONE
+
+
+def exc_info(node: ast.Call, to: Translator) -> Operand:
+    """`exc_info=sys.exc_info()` means the same as `exc_info=True`."""
+    if not any(isinstance(part, ast.keyword) and (part.arg, part.value) == ("exc_info", node) for part in to.logged):
+        raise to.refuse(node, refusal_of(sys.exc_info, ast.unparse(node.func)))
+    return Known(True)
+
+
+def _last_line(error: ir.Variable, to: Translator) -> Operand:
+    """The text is saved, because the mask of a caught exception shows only in the variables that it is assigned to."""
+    name = tree.Attribute(ir.call("type", error), "__name__")
+    return to.save(Computed(tree.FString([tree.FormatField(name), ": ", tree.FormatField(error)]), str))
 
 
 # Lines
