@@ -317,10 +317,12 @@ def _check_clauses(rest: Block, site: TaskSite, to: Translator) -> None:
     for clause in (clause for each in statements for clause in each.handlers):
         if clause.classes in ([DEADLINE_REACHED], [WorkflowReturned.__name__]):  # The compiler has written it.
             continue
-        if can_fail or _swallows_abort(clause):
-            caught = "the exception of an interrupt handler" if can_fail else "an abort without a final `raise`"
-            message = f"the code around and after create_task() cannot catch {caught}. {GATHER_INSTEAD}"
-            raise site.source.error(site.node, message)
+        problem = "the code around and after create_task() cannot catch"
+        if can_fail:
+            raise site.source.error(site.node, f"{problem} the exception of an interrupt handler. {GATHER_INSTEAD}")
+        if _swallows_abort(clause):
+            problem += " an abort without a final `raise`, because an abort also cancels all other tasks"
+            raise site.source.error(site.node, f"{problem}. End that clause with `raise`, or catch only Exception")
 
 
 def _check_cleanup(rest: Block, site: TaskSite, to: Translator) -> None:
