@@ -43,7 +43,7 @@ from konik.sdk.compiler.codegen.restart_digests import restart_digests
 from konik.sdk.compiler.constructs.asyncio import awaitables, failed_gathers, semaphores, task_scopes
 from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.common.functions import new_scope
-from konik.sdk.compiler.constructs.python import members
+from konik.sdk.compiler.constructs.python import members, own_constructors
 from konik.sdk.compiler.constructs.steps import arrivals, compensation, deadlines, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
@@ -191,6 +191,7 @@ def compile_source(
     masks.check((value for each in (source, *to.definitions.sources) for _, value in constants_read(each)), to)
     unsupported_operations.check(to)
     sent_values.check(to)
+    own_constructors.check_sent(to)
     untyped_results.check(to)
     _keep_module_objects(to)
     assembler = Assembler(to)

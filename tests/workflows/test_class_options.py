@@ -100,7 +100,7 @@ CLASSES = {
     "subclass without decorator": (BASE.replace("a: str", FIELDS[3:]) + "class K(Base): ...", "assign"),
     "hook that is never called": (f"@dataclass\nclass Base:{FIELDS}\nclass K(Base):\n  " + DOUBLES.replace("\n", "\n  "), "build replace"),
     "post init": (data(body=DOUBLES), ""),
-    "own init beside the hook": (data(body=f"def __init__(self, a, b=0): self.a, self.b = a, b\n{DOUBLES}"), "build replace"),
+    "own init beside the hook": (data(body=f"def __init__(self, a, b=0): self.a, self.b = a, b\n{DOUBLES}"), "replace"),
     "init var": (data(body="by: InitVar[int] = 2\ndef __post_init__(self, by): self.b *= by"), "build replace"),
     "own setattr": (data(body="def __setattr__(self, name, value): self.__dict__[name] = value * 1"), "build replace assign"),
     "descriptor": (UPPER + data() + "\nK.a = Upper()", "build replace assign"),

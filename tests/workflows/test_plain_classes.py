@@ -158,13 +158,6 @@ class Point:
     def visit(self):
         self.seen = True
 
-@dataclass
-class Span:
-    end: int
-
-    def __init__(self, start):
-        self.end = start + 1
-
 def grown(account):
     account.grow()
     return account.balance
@@ -247,7 +240,6 @@ def test_a_run_that_holds_an_instance_can_be_read_while_it_waits():
         ("Proxy()", "has __getattr__"),
         ("Private()", "one underscore"),
         ("Point(n).visit()", "'seen'.* Declare it in the class"),
-        ("Span(n)", "remove @dataclass .* __post_init__"),
     ],
 )
 def test_what_cannot_give_pythons_result_is_refused(body, message):

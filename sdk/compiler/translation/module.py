@@ -88,6 +88,8 @@ class Module:
         """For each variable or attribute that holds functions, the loops that read it."""
         self.initializers: dict[object, type] = {}
         """The exception class of each `__init__` that the workflow runs."""
+        self.unsendable_classes: set[type] = set()
+        """The dataclasses that the workflow builds with an `__init__` which does not take their fields."""
         self.plain_classes: set[type] = set()
         """The classes of the table that no record library has made."""
         self.built_classes = dict.fromkeys(built)

@@ -33,6 +33,7 @@ from konik.sdk.compiler.constructs.python import (
     initializers,
     logs,
     members,
+    own_constructors,
     plain_classes,
     records,
     reflection,
@@ -104,6 +105,8 @@ def _(node: ast.Await, to: Translator) -> Operand:
 @expression.register
 def _(node: ast.Call, to: Translator) -> Operand:
     if (initialized := initializers.base_call(node, to)) is not None:
+        return initialized
+    if (initialized := own_constructors.base_call(node, to)) is not None:
         return initialized
     if (inherited := plain_classes.inherited_method(node, to)) is not None:
         return _call_with_instance(*inherited, node, to)
@@ -353,6 +356,8 @@ def _instantiate(kind: Any, node: ast.Call, to: Translator) -> Operand:
         return records.lookup(kind, arguments_of(node, to), node, to)
     if is_exception_class(kind):
         return exceptions.construct(kind, arguments_of(node, to), node, to)
+    if is_record(kind) and own_constructors.can_build(kind, to):
+        return records.construct(kind, arguments_for(signature_of(kind), node, to), node, to)
     if is_record(kind) and unpacked_keywords.is_needed(node):
         return unpacked_keywords.construct(kind, node, to)
     if is_record(kind):

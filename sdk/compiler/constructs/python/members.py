@@ -279,7 +279,7 @@ def _check(use: MemberUse, to: Translator) -> None:
     for kind in (kind for kind in to.module.class_ids if is_record(kind) and _may_be(use, kind)):
         if use.keywords is None and is_assigned_by(kind, use.name) and not hasattr(kind, use.name):
             problem = f"{kind.__name__} has no attribute {use.name!r} among its fields, and a run stores only those"
-            raise use.source.error(use.node, f"{problem}. Declare it in the class, with an annotation and a default")
+            raise use.source.error(use.node, f"{problem}. {_DECLARE}")
     if use.keywords is None:
         # The evaluator's attributes, such as `year`, do not excuse a misspelt field of a record.
         if use.name in catalog.ATTRIBUTES and not (is_record(owner) and not hasattr(owner, use.name)):
@@ -313,6 +313,7 @@ def _check(use: MemberUse, to: Translator) -> None:
     raise use.source.error(use.node, f"a workflow does not support {subject}. {advice}")
 
 
+_DECLARE = "Declare it in the class, with an annotation and a default, or use a plain class if no task needs the object"
 _MOVE = "Move this into a @task"
 _INSTEAD: dict[str, str] = dict.fromkeys(
     ("bind", "debug", "info", "warning", "error", "critical"),

@@ -18,7 +18,7 @@ from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.functions import call_function
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
 from konik.sdk.compiler.constructs.common.refusals import READS_ENVIRONMENT
-from konik.sdk.compiler.constructs.python import validated_models
+from konik.sdk.compiler.constructs.python import own_constructors, validated_models
 from konik.sdk.compiler.constructs.python.options import add_default, default_of
 from konik.sdk.compiler.constructs.steps.tasks import passed
 from konik.sdk.compiler.source import signature_of
@@ -63,14 +63,14 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if make is None and not members.keys() & CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
         return _pydantic_dataclass(kind, validation, arguments, node, to)
+    if make is None and own_constructors.can_build(kind, to):
+        check_envelopes(kind, {}, node, to)
+        return own_constructors.construct(kind, arguments, node, to)
     if record.validator not in (None, *POST_INIT) or members.keys() & CUSTOM_CONSTRUCTION:
         if make is None and validated_models.can_build(kind) and not arguments.positional:
             return validated_models.from_keywords(kind, arguments.keywords, node, to)
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
-        advice = "Build it in a @task"
-        if library_of(kind) == "dataclasses" and "__init__" in members:
-            advice += ". Or remove @dataclass if no task needs the object, or else move that code into __post_init__"
-        return _built_now(make, kind, to.refuse(node, f"{problem}. {advice}"), node, to)
+        return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if library_of(kind) != "pydantic" and (unstored := init_vars(kind)):
         problem = f"{kind.__name__}.{unstored[0]} is an InitVar, which is not supported"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
