@@ -75,6 +75,8 @@ class Variable(tree.Computation, tree.Assignable):
     is_annotated: bool = False
     assigned_types: list[Any] = field(default_factory=list)
     """The types of the values that were assigned so far. Without an annotation, `type` is what they share."""
+    item_types: list[Any] = field(default_factory=list)
+    """The types of the items that were added to its list or dict so far."""
     origin: Variable | None = None
     """The variable whose object, or part of it, was last assigned to this one."""
     is_lasting: bool = False

@@ -14,6 +14,7 @@ from decimal import Decimal
 from typing import Annotated, Any, ClassVar, Literal, TypeGuard, Union, get_type_hints
 from uuid import UUID
 
+from konik.sdk.source_files import is_library
 from konik.sdk.values.markers import marking_in, marking_of
 from konik.sdk.values.records import is_record
 
@@ -90,7 +91,16 @@ def common(annotations: Iterable[Annotation]) -> Annotation:
     if holders := [annotation for annotation in (first, *others) if functions_in(annotation)]:
         return _with_all_functions(holders, [first, *others])
     is_shared = all(class_of(each) is class_of(first) and marking_of(each) is marking_of(first) for each in others)
-    return first if is_shared else None
+    return first if is_shared else _shared_base([first, *others])
+
+
+def _shared_base(annotations: list[Annotation]) -> type | None:
+    """The nearest base of several plain classes. A call of a method needs it to find their implementations."""
+    kinds = list(map(class_of, annotations))
+    if any(kind is None or is_record(kind) or issubclass(kind, (BaseException, enum.Enum)) for kind in kinds):
+        return None
+    bases = (base for base in kinds[0].__mro__ if not is_library(base.__module__))
+    return next((base for base in bases if all(base in kind.__mro__ for kind in kinds)), None)
 
 
 def _with_all_functions(holders: list[Annotation], annotations: list[Annotation]) -> Annotation:

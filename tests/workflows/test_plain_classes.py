@@ -158,6 +158,24 @@ class Point:
     def visit(self):
         self.seen = True
 
+class Bag:
+    def __len__(self):
+        return 0
+
+    def __eq__(self, other):
+        return True
+
+    def itself(self):
+        return self
+
+def new_bag():
+    return Bag()
+
+def job_for(number):
+    if number > 2:
+        return Remote()
+    return Local()
+
 def grown(account):
     account.grow()
     return account.balance
@@ -193,6 +211,12 @@ def flow_of(body, parameters="n: int"):
         ("return Account(n).doubled(n)", 6),
         ("a = Account(n)\nfor _ in range(2):\n    a.grow(); a = Savings(n, 1)\nreturn a.label", "4 CHF"),
         ("match Account(n):\n    case Account(reason=found) | Account(balance=found): return found", 3),
+        ("return [job.step(n) for job in [Local(), Remote()]]", [-3, 6]),
+        ("return job_for(n).run(n) + job_for(0).run(n)", [6, -3]),
+        ("job = Remote() if n else Local(); return job.step(n)", 6),
+        ("jobs = []\nfor i in (0, n):\n    jobs.append(job_for(i))\nreturn [job.step(n) for job in jobs]", [-3, 6]),
+        ("jobs = {}; jobs[0] = Local(); jobs[n] = Remote(); return jobs[n].step(n)", 6),
+        ("mixed = []; mixed.append(Bag()); mixed.append('ab'); return len(mixed[1])", 2),
         ("return Queue().drain(n)", [-3, 6]),
         ("return grown(Account(n))", 6),
         ("return Account(**{'balance': n}).balance + Account(*[n]).balance", 6),
@@ -235,6 +259,14 @@ def test_a_run_that_holds_an_instance_can_be_read_while_it_waits():
         ("return Queue().size", "which a property cannot. Make it a method"),
         ("Token(str(n))", "mask on Token.text has no effect"),
         ("take(lambda: n)", "cannot store a lambda, which is a function. Pass it as an argument"),
+        ("return repr(Named())", "define __repr__"),
+        ("return f'{Named()!r}'", "define __repr__"),
+        ("return str([Named()])", "define __repr__"),
+        ("return len(new_bag())", "cannot call the .*__len__"),
+        ("return len(Bag().itself())", "cannot call the .*__len__"),
+        ("bags = []; bags.append(Bag()); return [len(bag) for bag in bags]", "cannot call the .*__len__"),
+        ("bags = {}; bags[n] = Bag(); return bool(bags[n])", "cannot call the __len__"),
+        ("return Bag() in [Bag()]", "cannot call the __eq__"),
         ("Named(n)", "takes no arguments"),
         ("Job()", "abstract methods"),
         ("Proxy()", "has __getattr__"),

@@ -106,7 +106,8 @@ class ClosedValues:
             case tree.BinaryOp(_, left, right) | tree.InPlaceOp(_, left, right):
                 return [(type_of(left), _ANY), (type_of(right), _ANY)]
             case tree.Compare("in" | "not in", item, value):
-                return [(type_of(item), _NONE), (type_of(value), _ITEMS)]
+                is_compared = class_of(type_of(item)) is class_of(element_of(type_of(value)))
+                return [(type_of(item), _EQUALITY if is_compared else _NONE), (type_of(value), _ITEMS)]
             case ir.If(value) | ir.While(value) | tree.Choose(value) | tree.UnaryOp("not", value):
                 return [(type_of(value), _TRUTH)]
             case tree.AndOp([*tested, _]) | tree.OrOp([*tested, _]):

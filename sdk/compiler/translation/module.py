@@ -76,6 +76,8 @@ class Module:
         self.functions: dict[str, tree.FunctionDefinition] = {}
         self.mutated: dict[str, set[str]] = {}
         """For each function, the parameters whose objects it changes."""
+        self.result_types: dict[str, Annotation] = {}
+        """For each function, the plain class of its results, if they have one."""
         self.dropped_logs: set[str] = set()
         """The places of the log calls for which the programs write no line."""
         self.function_names: dict[Hashable, tuple[str, object]] = {}

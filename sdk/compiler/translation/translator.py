@@ -130,6 +130,10 @@ class Activation:
     """None for a function of the module."""
     result: ir.Variable | None = None
     returns: Annotation = None
+    returned: list[Annotation] = field(default_factory=list, compare=False)
+    """The type of each `return` that is translated so far."""
+    function: object = None
+    """The function of the module, if it is inlined."""
 
 
 @dataclass(frozen=True)
@@ -429,10 +433,11 @@ class Translator:
         operands: Sequence[Expression] = (),
         keywords: Sequence[str] = (),
         is_logged: bool = False,
+        is_repr: bool = False,
     ) -> None:
         """Records an operation whose result depends on the classes of its values."""
         source = self.context.scope.source
-        self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
+        self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged, is_repr))
         check_use(self.uses[-1])
 
     def may_mutate(self, block: walker.Code) -> bool:

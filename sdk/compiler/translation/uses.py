@@ -62,6 +62,14 @@ class Use(NamedTuple):
     is_logged: bool = False
     """Its result only goes into a log line, so a difference from Python changes nothing else."""
 
+    is_repr: bool = False
+    """Whether the text is that of `repr`."""
+
+    def needs_repr(self, kind: type) -> bool:
+        """Whether printing certainly calls `__repr__` for an instance of the class, as a collection does."""
+        is_inside = self.is_repr or all(class_of(annotation) in (list, tuple, dict, set) for annotation in self.types)
+        return is_inside and kind in self.certain_classes()
+
     def reach(self, kind: type) -> Reach:
         """Whether the operation gets to an instance of the class."""
         found = Reach.NEVER

@@ -36,7 +36,7 @@ from konik.sdk.compiler.translation.operands import (
     type_of,
 )
 from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, functions_in, hints_of, is_logger
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, functions_in, hints_of, is_logger
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language.working_days import Calendar
 from konik.sdk.source_files import Definition
@@ -120,7 +120,13 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
         return Computed(result)
     call = tree.FunctionCall(id, [], codes)
     to.hide(call, hints.get("return"), node, f"{function.__name__}()")
-    return Computed(call, hints.get("return"))
+    return Computed(call, hints.get("return", to.module.result_types.get(id)))
+
+
+def _plain_result(activation: Activation, to: Translator) -> Annotation:
+    """The plain class that all results of a function have, apart from None. Factories often have no annotation."""
+    shared = common(activation.returned)
+    return shared if class_of(shared) in to.module.plain_classes else None
 
 
 def _omits_callback(argument: Operand, name: str, syntax: Definition) -> TypeGuard[Known]:
@@ -171,13 +177,15 @@ def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to
         variable.assigned_types.append(variable.type)
     body: ir.Block = []
     outer, accesses = to.context, len(to.accesses)
-    to.context = Context(scope, None, body, (*outer.calls, Activation(source.tree)))
+    activation = Activation(source.tree)
+    to.context = Context(scope, None, body, (*outer.calls, activation))
     try:
         to.statements(body_of(source.tree))
     finally:
         to.context = outer
         scope.has_returned = True
     id = to.module.add_function(source.function.__qualname__.rpartition("<locals>.")[2], list(parameters), *body)
+    to.module.result_types[id] = _plain_result(activation, to)
     if is_masked_whole(hints.get("return")):
         to.masking.declared.add(to.masking.result_of(id))
         to.masking.names[to.masking.result_of(id)] = f"{source.function.__name__}()"
@@ -227,7 +235,7 @@ def _inline(
     scope.has_returned = True
     to.emit(inlined)
     to.announce()
-    return Computed(result, result.type)
+    return Computed(result, result.type or _plain_result(activation, to))
 
 
 def _hide_constant(argument: Known, name: str, hints: _Hints, function: str, node: ast.AST, to: Translator) -> None:

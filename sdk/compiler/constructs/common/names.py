@@ -14,7 +14,7 @@ from typing import Any, Final, get_args, get_origin, get_type_hints
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
-from konik.sdk.compiler.constructs.common import stored_functions, tables
+from konik.sdk.compiler.constructs.common import filled_collections, stored_functions, tables
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS, READS_ENVIRONMENT
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation import secret_constants
@@ -242,8 +242,9 @@ def target(
             owner, index = subscript(node, to)
             stored_functions.require_changeable(node.value, owner, to)
             is_list = class_of(type_of(owner)) is list
-            added = generic(list, annotation) if is_list else generic(dict, type_of(index), annotation)
+            added = generic(list, annotation) if is_list else generic(dict, type_of(index) or object, annotation)
             stored_functions.on_addition(node.value, added, to)
+            filled_collections.on_addition(node.value, added, to)
             return part_target(node, owner, index, given, to)
         case _:
             raise AssertionError(f"{ast.dump(node)} is no target")

@@ -12,7 +12,7 @@ from uuid import UUID
 
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.constructs.common import functions, stored_functions, tables
+from konik.sdk.compiler.constructs.common import filled_collections, functions, stored_functions, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.constructs.python import comprehensions, iterator_tools
@@ -96,7 +96,9 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
     if operands and _can_add_functions(name, node, to):
         added = type_of(operands[-1]) if name in ("extend", "update") else generic(list, type_of(operands[-1]))
-        stored_functions.on_addition(cast(ast.Attribute, node.func).value, added, to)
+        collection = cast(ast.Attribute, node.func).value
+        stored_functions.on_addition(collection, added, to)
+        filled_collections.on_addition(collection, added, to)
     to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
     _use_method(call := tree.MethodCall(receiver, name, positional, named), type_of(owner), operands, node, to)
     # A user's class may have a method such as `rotate`, which need not change its object as a deque's does.
@@ -156,7 +158,7 @@ def _use_function(call: tree.BuiltInCall, operands: list[Operand], node: ast.Cal
     if name == "copy.replace":
         _use_replacement(types[0] if types else None, list(named), node, to)
     elif name in _APPLIES:
-        to.use(_APPLIES[name], node, *types[:1], keywords=list(named))
+        to.use(_APPLIES[name], node, *types[:1], keywords=list(named), is_repr=name in ("repr", "ascii"))
     elif name in _HASHES_ITEMS or name in ("dict", "frozendict"):
         items = [element_of(each) for each in types[:1]]
         to.use(Operation.HASH, node, *(each if name in _HASHES_ITEMS else item_of(each, 0) for each in items))

@@ -419,7 +419,8 @@ def _users_method(owner: Operand, method: types.FunctionType, node: ast.Call, to
     if method.__code__.co_varnames[0] in to.module.mutated[id]:
         to.mutate(owner.code, None, node)
     found = built_ins.call_method(owner, name, node, to)
-    return Computed(to.code(found, node), hints_of(method).get("return"))
+    inferred = None if _is_overridden(kind, name) else to.module.result_types.get(id)
+    return Computed(to.code(found, node), hints_of(method).get("return", inferred))
 
 
 def _inlined_method(owner: Computed, method: types.FunctionType, node: ast.Call, to: Translator) -> Operand:

@@ -152,8 +152,8 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
     def field(of: ast.FormattedValue, value: Operand, spec: Operand = NONE) -> tree.FormatField:
         if of in formatted:
             return tree.FormatField(to.code(value, of))
-        to.use(Operation.TEXT, of.value, type_of(value))
         conversion = None if of.conversion == -1 else chr(of.conversion)
+        to.use(Operation.TEXT, of.value, type_of(value), is_repr=conversion in ("r", "a"))
         return tree.FormatField(_printable(value, of, to), conversion, to.code(spec, of))
 
     def consume(operands: list[Operand], may_change: Callable[[], bool]) -> list[Operand] | None:

@@ -97,7 +97,9 @@ class Options:
                     continue
                 is_guarded = marks[0] in guarded
                 if use.operation is Operation.TEXT and "__str__" in entry.get("methods", ()):
-                    marks, reach = ("__repr__",), Reach.POSSIBLE  # Only a run knows which of the two is called.
+                    marks = ("__repr__",)
+                    if kind not in self._to.module.plain_classes or not use.needs_repr(kind):
+                        reach = Reach.POSSIBLE  # Only a run knows which of the two is called.
                 if reach is Reach.DECLARED and any(use is each for each in self._declared):
                     action = next(text for operations, text in _ACTIONS.items() if use.operation in operations)
                     message = f"a workflow cannot {action} a {kind.__name__}, because workflows do not support "

@@ -255,6 +255,7 @@ def _(node: ast.Return, to: Translator) -> None:
     if len(to.context.calls) > 1 and not subject:
         found = _returned_functions(found, node, to)
     code = to.code(found, node.value or node)
+    activation.returned.append(type_of(found))
     if activation.inlined is None:
         to.emit(tree.Return(code))
         return
