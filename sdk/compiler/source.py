@@ -83,9 +83,20 @@ class Source:
 
 def source_of(function: FunctionType) -> Source:
     """Raises WorkflowError if the function's source is lost, or it has none, such as one typed at Python's prompt."""
+    if is_wrapper(function):
+        problem = f"{function.__name__} has a decorator, which the cluster cannot run"
+        raise WorkflowError(f"{problem}. Remove it, or call it in a @task")
+    return own_source_of(function)
+
+
+def is_wrapper(function: object) -> bool:
+    """Whether a decorator has made the function. It then has the name and annotations of the one that it wraps."""
+    return hasattr(function, "__wrapped__")
+
+
+def own_source_of(function: FunctionType) -> Source:
+    """Like `source_of`, and a wrapper has the source that its decorator defines."""
     name, code = function.__name__, function.__code__
-    if hasattr(function, "__wrapped__"):
-        raise WorkflowError(f"{name} has a decorator, which the cluster cannot run. Remove it, or call it in a @task")
     lines, found = definitions_of(function)
     if len(found) != 1:
         raise WorkflowError(f"{name} has no source that can be read. Define it with `def`, in a file")
@@ -111,6 +122,11 @@ def source_of_workflow(function: FunctionType) -> Source:
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:
     """Leaves the annotations unevaluated, because they may name what only type checkers import."""
     return inspect.signature(function, annotation_format=Format.STRING)
+
+
+def own_signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """Like `signature_of`, and a wrapper has its own parameters."""
+    return inspect.signature(function, annotation_format=Format.STRING, follow_wrapped=False)
 
 
 def body_of(definition: Definition) -> list[ast.stmt]:

@@ -35,6 +35,8 @@ class Computed:
 
 Operand = Known | Computed
 NONE = Known(None)
+Forwarded = dict[str, list[tuple[str | None, Operand]]]
+"""For `*args` and `**kwargs`, each argument after its keyword."""
 
 
 def is_none(operand: Operand) -> bool:
@@ -69,6 +71,8 @@ class Scope:
     names: dict[str, Variable | Known] = field(default_factory=dict)
     expired: dict[str, str] = field(default_factory=dict)
     """Names that cannot be read until they are assigned again, each with the reason."""
+    forwarded: Forwarded = field(default_factory=dict)
+    """What a decorator's wrapper can pass on."""
     is_function: bool = False
     runs_once: bool = False
     """Whether a run enters it at most once."""

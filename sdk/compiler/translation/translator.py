@@ -133,7 +133,7 @@ class Activation:
     returned: list[Annotation] = field(default_factory=list, compare=False)
     """The type of each `return` that is translated so far."""
     function: object = None
-    """The function of the module, if it is inlined."""
+    """The function that is inlined, or the one that defines it."""
 
 
 @dataclass(frozen=True)

@@ -17,18 +17,28 @@ from typing import Any, TypeGuard
 
 from konik.api.programs import tree
 from konik.sdk.compiler import ir, library
-from konik.sdk.compiler.constructs.common import stored_functions, tables
-from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
+from konik.sdk.compiler.constructs.common import forwarded_arguments, stored_functions, tables
+from konik.sdk.compiler.constructs.common.arguments import Arguments, bind, saved
 from konik.sdk.compiler.constructs.common.deep_refusals import naming_the_call
 from konik.sdk.compiler.constructs.common.names import declare, nested_hints
 from konik.sdk.compiler.constructs.common.stand_ins import stand_in
-from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
+from konik.sdk.compiler.source import (
+    Source,
+    bindings_of,
+    body_of,
+    is_wrapper,
+    own_signature_of,
+    own_source_of,
+    parameters_of,
+    source_of,
+)
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.operands import (
     BoundMethod,
     Closure,
     Computed,
+    Forwarded,
     Known,
     Operand,
     Scope,
@@ -69,9 +79,12 @@ def new_scope(
 
 
 def source_at(function: FunctionType, node: ast.AST, to: Translator) -> Source:
+    module, file = str(function.__globals__.get("__name__")), function.__code__.co_filename
     with to.refusing(node, WorkflowError):
-        source = source_of(function)
-    _refuse_recursion(source.tree, node, to)
+        source = own_source_of(function) if is_users_code(module, file, to) else source_of(function)
+    # One decorator can wrap several functions that call each other.
+    if not is_wrapper(function) or any(call.function is function for call in to.context.calls):
+        _refuse_recursion(source.tree, node, to)
     to.definitions.sources.append(source)
     return source
 
@@ -85,12 +98,22 @@ def _refuse_recursion(syntax: Definition, node: ast.AST, to: Translator) -> None
 def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     source = source_at(function, node, to)
     with naming_the_call(source, node, to):
-        return _call_function(source, arguments, node, to)
+        translate = _call_wrapper if is_wrapper(function) else _call_function
+        return translate(source, arguments, node, to)
+
+
+def _call_wrapper(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
+    """The annotations of a wrapper are those of the function that it wraps, so they do not count here."""
+    to.require_thread()
+    signature = own_signature_of(source.function)
+    given = saved(arguments, to)
+    bound = bind(signature, given, node, to)
+    return _inline(source, bound, {}, node, to, forwarded_arguments.of_wrapper(source.tree, signature, given))
 
 
 def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     function, hints = source.function, hints_of(source.function)
-    bound = bind(signature_of(function), arguments, node, to)
+    bound = bind(own_signature_of(function), arguments, node, to)
     for name in (name for name in bound if stored_functions.is_variable(name, function, to)):
         bound[name] = tables.storable(bound[name], node, to)
     for name, operand in bound.items():
@@ -196,12 +219,17 @@ def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to
 
 def inline(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     """Inlines a call, whether or not the function has steps."""
-    bound = bind(signature_of(source.function), arguments, node, to)
+    bound = bind(own_signature_of(source.function), arguments, node, to)
     return _inline(source, bound, hints_of(source.function) | {"return": None}, node, to)
 
 
 def _inline(
-    called: Source | Closure, bound: Mapping[str, Operand], hints: _Hints, node: ast.AST, to: Translator
+    called: Source | Closure,
+    bound: Mapping[str, Operand],
+    hints: _Hints,
+    node: ast.AST,
+    to: Translator,
+    forwarded: Forwarded | None = None,
 ) -> Operand:
     source, parent = (called.scope.source, called.scope) if isinstance(called, Closure) else (called, None)
     syntax, thread, inlined = called.tree, to.require_thread(), ir.Inlined()
@@ -210,9 +238,10 @@ def _inline(
         to.masking.declared.add(result)
         to.masking.names[result] = f"{function}()"
     scope = new_scope(source, syntax, parent, thread, prefix=f"{result.name}.")
+    scope.forwarded = forwarded or {}
     is_repeated = thread.parent is not None or bool(to.context.loops)
     scope.runs_once = to.context.scope.runs_once and not is_repeated
-    activation = Activation(syntax, inlined, result)
+    activation = Activation(syntax, inlined, result, function=source.function)
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, syntax, to):
             scope.names[name] = operand

@@ -22,7 +22,14 @@ from uuid import UUID
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_groups
-from konik.sdk.compiler.constructs.common import functions, names, stand_ins, stored_functions, tables
+from konik.sdk.compiler.constructs.common import (
+    forwarded_arguments,
+    functions,
+    names,
+    stand_ins,
+    stored_functions,
+    tables,
+)
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.refusals import refusal_of
 from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for, is_unpacking
@@ -55,7 +62,7 @@ from konik.sdk.compiler.constructs.steps import (
 )
 from konik.sdk.compiler.effects import MUTATORS
 from konik.sdk.compiler.library import equivalent_of, is_named, operations, paths
-from konik.sdk.compiler.source import parameters_of, signature_of
+from konik.sdk.compiler.source import own_signature_of, parameters_of, signature_of
 from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, type_of
@@ -104,6 +111,8 @@ def _(node: ast.Await, to: Translator) -> Operand:
 
 @expression.register
 def _(node: ast.Call, to: Translator) -> Operand:
+    if (written := forwarded_arguments.written_out(node, to)) is not node:
+        return _call_instead(written, node, to)
     if (initialized := initializers.base_call(node, to)) is not None:
         return initialized
     if (initialized := own_constructors.base_call(node, to)) is not None:
@@ -132,7 +141,7 @@ def _call_attribute(owner: Computed, name: str, node: ast.Call, to: Translator) 
     called = names.attribute(owner, name, node.func, to)
     may_be_instance = any("__call__" in dict(own_members(kind)) for kind in to.module.class_ids)
     if functions_of(type_of(called)) or may_be_instance:
-        return _call_instead(stand_ins.stand_in(called, node.func), node, to)
+        return _call_instead(bound_calls.calling(stand_ins.stand_in(called, node.func), node), node, to)
     stored_functions.read_attribute(class_of(owner.type), name, to)
     return tables.call_none(node, to, to.code(to.save(called), node))
 
@@ -140,12 +149,11 @@ def _call_attribute(owner: Computed, name: str, node: ast.Call, to: Translator) 
 def _call_bound(method: BoundMethod, node: ast.Call, to: Translator) -> Operand:
     with to.within(scope=method.scope):
         receiver = stand_ins.stand_in(expression(method.receiver, to), node.func)
-    return _call_instead(ast.Attribute(receiver, method.name, ast.Load()), node, to)
+    return _call_instead(bound_calls.calling(ast.Attribute(receiver, method.name, ast.Load()), node), node, to)
 
 
-def _call_instead(function: ast.expr, node: ast.Call, to: Translator) -> Operand:
-    """Translates the call with another function. It is awaited or raced if the original is."""
-    call = bound_calls.calling(function, node)
+def _call_instead(call: ast.Call, node: ast.Call, to: Translator) -> Operand:
+    """Translates a call in place of `node`. It is awaited or raced if that is."""
     awaited = call if node is to.context.awaited else to.context.awaited
     with to.within(awaited=awaited, raced=tuple(call if raced is node else raced for raced in to.context.raced)):
         return expression(call, to)
@@ -158,7 +166,7 @@ def _call_with_instance(instance: Operand, method: Any, node: ast.Call, to: Tran
         return Known(None)
     if is_unpacking(node, to):
         saved = to.save(instance)
-        arguments = arguments_for(signature_of(types.MethodType(method, object())), node, to)
+        arguments = arguments_for(own_signature_of(types.MethodType(method, object())), node, to)
         arguments.positional.insert(0, saved)
     else:
         arguments = arguments_of(node, to, before=[instance])
@@ -277,7 +285,7 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
     if isinstance(called, types.FunctionType) and called.__module__ == paths.__name__:
         return _path_function(called, node, to)
     if isinstance(function, types.FunctionType) and functions.is_users(function, to):
-        arguments = arguments_for(signature_of(typing.cast(Any, called)), node, to)
+        arguments = arguments_for(own_signature_of(typing.cast(Any, called)), node, to)
         # A bound method passes its object as the first argument.
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)
