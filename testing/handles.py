@@ -38,6 +38,7 @@ from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
 PAGE = 1_000
+_STEPS_SHOWN_MAX = 10
 
 _run_command = Blocking(target=lambda self: self._run, runner=lambda self: self._do)
 _run_query = Blocking(target=lambda self: self._run, runner=lambda self: run_blocking)
@@ -105,17 +106,19 @@ class Run[R]:
 
     @property
     def result(self) -> R:
-        """The workflow's result. Raises RunFailed with the original cause and the run's `lines`."""
+        """The workflow's result. Raises RunFailed with the original cause and the last of the run's `lines`."""
         try:
             return run_blocking(self._run.result(timeout=0))
         except TimeoutError:
             failed = RunFailed(self._run.id, self.status, self._why_unfinished())
         except RunFailed as error:
             failed = error
+        lines = self.lines[-_STEPS_SHOWN_MAX:]
+        heading = "The run's latest steps, in order:" if lines else ""
         raise RunFailed(
             failed.run,
             failed.failure,
-            "\n".join(filter(None, (failed.message, *self.lines))),
+            "\n".join(filter(None, (failed.message, heading, *lines))),
             cause=failed.cause,
             failed_compensations=failed.failed_compensations,
             compensations_failed=failed.compensations_failed,
@@ -183,7 +186,7 @@ class Run[R]:
 
     @property
     def lines(self) -> list[str]:
-        """The source lines of the steps that the run has passed, as in a traceback."""
+        """The source lines of the steps that the run has passed, in order. They are no stack frames."""
         names = [each.node_name for each in self._node_runs(thread=0)]
         lines = [f"  {self._places[name]}, {step_label(name)}" for name in names if name in self._places]
         dropped = self.read().thread_runs[0].dropped_steps
@@ -203,7 +206,7 @@ class Run[R]:
             if task.status == TASK_PENDING and len(task.attempts) > 1:
                 error = task.attempts[-2].error.message
                 return f"its task {task.task_def_id.name} waits for a retry; let that time pass with skip(): {error}"
-        return "it has not finished, and waits at the last of:"
+        return "it has not finished, and waits at its last step"
 
     def _task_runs(self) -> list[TaskRun]:
         ids = [step.task.task_run_id for step in self._node_runs() if step.task.HasField("task_run_id")]

@@ -126,6 +126,18 @@ def test_a_failure_begins_with_its_cause_and_names_failed_compensations():
     assert [(name, cause.text) for name, cause in failed.failed_compensations] == [("release", "'gone'")]
 
 
+def test_a_failure_lists_only_the_latest_steps_and_says_what_they_are():
+    @workflow
+    def long() -> None:
+        for _ in range(12):
+            reserve("ink")
+        raise KeyError("pen")
+
+    run = Cluster(long).start(long)
+    assert len(run.lines) == 12
+    assert failure_of(run).message.splitlines()[1:] == ["The run's latest steps, in order:", *run.lines[-10:]]
+
+
 def test_an_error_in_the_workflow_has_its_place_and_its_own_cause():
     @workflow
     def looks_up(prices: dict[str, int]) -> int:
