@@ -1,6 +1,7 @@
-"""`reduce`, the functions of `os.path` and the naive UTC clocks give CPython's results."""
+"""`reduce`, `time.sleep`, the naive UTC clocks, and the functions for paths and strings give CPython's results."""
 
 import itertools
+import random
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -10,7 +11,7 @@ from konik.testing import Cluster
 from tests.workflows.python import module_of, same_as_python
 
 PROGRAM = """
-import operator, os, posixpath, time
+import html, operator, os, posixpath, textwrap, time
 from datetime import UTC, datetime
 from functools import reduce
 from pathlib import Path
@@ -78,6 +79,15 @@ def test_reduce_gives_the_result_of_python(expression):
     flow = flow_of(expression)
     for values in ([], ["a"], ["a", "bcd", "ef"]):
         same_as_python(flow, values)
+
+
+def test_escape_and_dedent_give_the_results_of_python():
+    generator = random.Random(1)
+    pieces = [" ", " ", "\t", "\n", "\n ", "\r", "a", "<'&\">"]
+    texts = ["".join(generator.choices(pieces, k=generator.randrange(10))) for _ in range(300)]
+    same_as_python(
+        flow_of("[[html.escape(v), html.escape(v, quote=False), textwrap.dedent(v)] for v in values]"), texts
+    )
 
 
 @pytest.mark.parametrize(("seconds", "slept"), [("3600", 3600), ("0.25", 0.25), ("0", 0), ("2 ** len(values)", 4)])

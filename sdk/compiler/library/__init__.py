@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from konik.sdk.compiler.library import base_encodings, basics, digests, paths, urls
+from konik.sdk.compiler.library import base_encodings, basics, digests, paths, texts, urls
 
 _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "typing:assert_never": basics.assert_never,
@@ -33,6 +33,8 @@ _EQUIVALENTS: dict[str, Callable[..., Any]] = {
     "base64:urlsafe_b64decode": base_encodings.urlsafe_b64decode,
     "base64:b32encode": base_encodings.b32encode,
     "base64:b32decode": base_encodings.b32decode,
+    "html:escape": texts.escape,
+    "textwrap:dedent": texts.dedent,
     "os:fspath": paths.fspath,
     "posixpath:join": paths.join,
     "posixpath:split": paths.split,

@@ -8,7 +8,7 @@ PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_t
 
 MODULE = """
 import base64, calendar, copy, dataclasses, enum, functools, hashlib, itertools, json, math, operator, os, random
-import pathlib, time as clock, typing
+import html, pathlib, textwrap, time as clock, typing
 from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -117,6 +117,7 @@ FUNCTIONS = {
     "`os.path`, `posixpath`": """
         os.path.join(s, s); os.path.split(s); os.path.dirname(s); os.path.basename(s); os.path.splitext(s)
         os.fspath(s)""",
+    "`html`, `textwrap`": "html.escape(s); textwrap.dedent(s)",
     "`pathlib`": "pathlib.Path(s); pathlib.PosixPath(s, s); pathlib.PurePath(s) / s; pathlib.PurePosixPath(s)",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
