@@ -659,6 +659,8 @@ PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
 FURTHER_TIME_FORMATS: Final = Change(9)
 """In this language version, `strptime` reads any text, weeks and `%Z`, and `strftime` has `%l` and its like."""
+JSON_ERROR_DETAILS: Final = Change(9)
+"""In this language version, the error of `json.loads` has `msg`, `pos` and its other attributes."""
 OPTIONAL_OFFSETS: Final = Change(9)
 """In this language version, `%z` of `strptime` also matches a time without an offset, as in Python 3.15."""
 TUPLES_WITH_OPERATORS: Final = Change(9)

@@ -1,12 +1,13 @@
 """`reduce`, `time.sleep`, the naive UTC clocks, and the functions for paths and strings give CPython's results."""
 
 import itertools
+import json
 import random
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from konik.sdk import WorkflowSyntaxError
+from konik.sdk import WorkflowSyntaxError, sleep, workflow
 from konik.testing import Cluster
 from tests.workflows.python import module_of, same_as_python
 
@@ -123,3 +124,19 @@ def test_the_naive_clocks_give_the_time_in_utc():
 def test_a_call_that_would_fail_in_the_run_is_refused(expression, problem):
     with pytest.raises(WorkflowSyntaxError, match=problem):
         flow_of(expression).compile()
+
+
+@workflow
+def describe_errors(texts: list[str]) -> list[str]:
+    found = []
+    for text in texts:
+        try:
+            json.loads(text)
+        except json.JSONDecodeError as error:
+            sleep(0)
+            found.append(f"{error} {error.msg} {error.pos} {error.lineno} {error.colno} {error.doc}")
+    return found
+
+
+def test_the_error_of_json_loads_has_its_attributes():
+    assert len(same_as_python(describe_errors, ["", '{\n"a" 1}', "[1] 2", '{"a": "cut', '["a\nb"]'])) == 5

@@ -5,11 +5,13 @@ from dataclasses import dataclass, field
 from json.encoder import encode_basestring, encode_basestring_ascii
 from typing import Final, override
 
+from konik.statemachine import version
 from konik.statemachine.programs.documents import nesting
-from konik.statemachine.programs.errors import raised, unsupported, value_error
+from konik.statemachine.programs.errors import Raised, raised, unsupported, value_error
 from konik.statemachine.programs.library.tables import function
 from konik.statemachine.programs.meter import INT_BITS_MAX, LEVEL_FRAMES
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations import exception_attributes
 from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.operations.text import charged
@@ -33,6 +35,8 @@ _EXPECTING_NAME: Final = "Expecting property name enclosed in double quotes"
 _STRUCTURE_ERRORS: Final = frozenset(
     (_EXPECTING_NAME, "Expecting value", "Expecting ',' delimiter", "Expecting ':' delimiter", "Extra data")
 )
+_STRING_ERRORS: Final = frozenset(("Unterminated string starting at", "Invalid control character at"))
+_OTHER_ERROR: Final = "the JSON text has an invalid or unterminated string, or a byte order mark"
 
 
 @dataclass
@@ -157,22 +161,30 @@ def _loads(runtime: Runtime, source: str | bytes, /) -> Value:
     try:
         document = json.loads(text, parse_int=paced_for(text, _integer))
     except json.JSONDecodeError as error:
-        raise raised("JSONDecodeError", _problem(error)) from None
+        raise _decode_error(runtime, error) from None
     value = _program_value(runtime, document)
     runtime.leave(frames)
     return value
 
 
-def _problem(error: json.JSONDecodeError) -> str:
-    """Returns the text of Python 3.11. Errors inside strings get a fixed text, which no host version can change."""
+def _decode_error(runtime: Runtime, error: json.JSONDecodeError) -> Raised:
+    """Has the text of Python 3.11. Rare errors inside strings get a fixed text, which no host version can change."""
     text, message, position = error.doc, error.msg, error.pos
+    has_details = version.JSON_ERROR_DETAILS.is_in(runtime.language)
     if message.startswith("Illegal trailing comma"):  # Since Python 3.13, at the comma rather than the bracket.
         position = len(text) - len(text[position + 1 :].lstrip(" \t\n\r"))
         message = _EXPECTING_NAME if text[position] == "}" else "Expecting value"
-    if message not in _STRUCTURE_ERRORS:
-        return "the JSON text has an invalid or unterminated string, or a byte order mark"
     line, column = text.count("\n", 0, position) + 1, position - text.rfind("\n", 0, position)
-    return f"{message}: line {line} column {column} (char {position})"
+    if message in _STRUCTURE_ERRORS or (has_details and message in _STRING_ERRORS):
+        found = raised("JSONDecodeError", f"{message}: line {line} column {column} (char {position})")
+        details = {"msg": message, "doc": text, "pos": position, "lineno": line, "colno": column}
+    else:
+        found = raised("JSONDecodeError", _OTHER_ERROR)
+        details = {"msg": _OTHER_ERROR, "doc": text}
+    if has_details:
+        for name, value in details.items():
+            exception_attributes.put(runtime, found.error, name, value)
+    return found
 
 
 def _integer(digits: str) -> int:
