@@ -218,7 +218,7 @@ def test_a_function_without_source_is_refused():
 
 PURE = """
 urllib.parse.quote urllib.parse.urlparse urllib.request.pathname2url os.fspath os.fsencode os.strerror os.path.join
-pathlib.PureWindowsPath io.StringIO http.cookies.SimpleCookie socket.htons subprocess.list2cmdline
+pathlib.PureWindowsPath io.BytesIO http.cookies.SimpleCookie socket.htons subprocess.list2cmdline
 smtplib.quoteaddr sqlite3.complete_statement shutil.ignore_patterns re.escape asyncio.iscoroutine
 """
 
@@ -230,6 +230,21 @@ def reason_for(path):
 @pytest.mark.parametrize("path", PURE.split())
 def test_a_pure_function_of_the_standard_library_is_not_said_to_do_anything_else(path):
     assert reason_for(path).startswith(("is not supported in a workflow", "builds an object that a workflow cannot"))
+
+
+@pytest.mark.parametrize(
+    ("path", "reason"),
+    [
+        ("gettext.gettext", "active language"),
+        ("django.utils.translation.gettext_lazy", "active language"),
+        ("datetime.date.today", "add .date() for a date"),
+        ("csv.writer", "the rows into the text"),
+        ("csv.DictReader", "the text into a list of rows"),
+        ("io.StringIO", "Collect strings in a list"),
+    ],
+)
+def test_a_common_function_that_stays_refused_has_its_own_reason(path, reason):
+    assert reason in reason_for(path)
 
 
 @pytest.mark.parametrize(

@@ -110,7 +110,7 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             if any(issubclass(kind, enum.Flag) for kind, own in to.module.class_ids.items() if own == id):
                 yield f"a run cannot look for a number in a flag class. {_MOVE}"
         case tree.BuiltInCall("decimal.Decimal", [tree.TupleDisplay()]):
-            yield "a run cannot make a Decimal from a tuple. Pass a string, or use .scaleb()"
+            yield "a run cannot make a Decimal from a tuple. Pass a string, such as f'{digits}E{exponent}'"
         case tree.BuiltInCall("pow", [base, _, modulus]) if values.type_of(base) is Decimal and modulus is not None:
             yield "a run has no pow() with a modulus for a Decimal. Write int(…) around it"
         case tree.BinaryOp("%", str(text)) if "c" in _PERCENT_FIELD.findall(text):

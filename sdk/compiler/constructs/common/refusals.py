@@ -22,6 +22,11 @@ ONLY_LOG_CALLS = (
 
 READS_ENVIRONMENT = "would be read at compile time. Read it into a constant of the module, or in a @task"
 
+NEEDS_ZONE = (
+    "depends on the machine's time zone. Write datetime.now(UTC), and add .date() for a date, or "
+    ".replace(tzinfo=None) to compare it with naive datetimes in UTC"
+)
+
 _LOGGING = ("logging", "structlog", "loguru")
 _LOCK = "Declare `lock = Limit('name', concurrent=1)` in the module, and write `with lock(run_id()):`"
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
@@ -35,7 +40,11 @@ _PATTERN = (
     "uses a regular expression, whose running time a workflow cannot limit. Use string methods, or move it into a @task"
 )
 _SECRET = "would keep its secret in the run's history. Use uuid4(), or move it into a @task"
-_NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
+_TRANSLATES = (
+    "depends on the active language of the process, and a run has none. Translate in the @task that uses the text, "
+    "and pass the language to it"
+)
+_CSV = "is not supported. Move it into a @task that turns the text into a list of rows, or the rows into the text"
 _CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or `first(lambda: a(), lambda: b())`"
 _DEFINITION = "is a definition. Write it at the top level of the module"
 _REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
@@ -65,6 +74,8 @@ _DOES_IO = _named(
     http="HTTPConnection HTTPSConnection",
     zoneinfo="available_timezones",
 )
+
+_GETTEXT = "gettext ngettext pgettext npgettext"
 
 _BY_NAME = {
     **_DOES_IO,
@@ -97,6 +108,9 @@ _BY_NAME = {
         traceback="format_exc print_exc format_exception",
         sys="exc_info",
     ),
+    **_named(_TRANSLATES, gettext=_GETTEXT, django=_GETTEXT, flask_babel=_GETTEXT),
+    **_named(_CSV, _csv="reader writer", csv="DictReader DictWriter"),
+    "_io.StringIO": "is not supported. Collect strings in a list and join them, or move the code into a @task",
     "sys.exit": "would end a process. Write `return`, or raise an exception",
     "asyncio.shield": "is not supported. Put the call into a `finally` block, whose steps are never cancelled",
     "asyncio.to_thread": "is not supported. Make the function a @task, and call it",
@@ -111,7 +125,7 @@ _BY_NAME = {
     **dict.fromkeys(("builtins.setattr", "builtins.vars"), _REFLECTION),
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib"),
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
-    "datetime.today": f"{_NOW}.date()",
+    "datetime.today": NEEDS_ZONE,
     "os.getenv": READS_ENVIRONMENT,
     "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",
     **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must be used in an `async with` statement"),

@@ -15,6 +15,7 @@ from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.common import filled_collections, functions, stored_functions, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.names import iterable_code
+from konik.sdk.compiler.constructs.common.refusals import NEEDS_ZONE
 from konik.sdk.compiler.constructs.python import comprehensions, iterator_tools
 from konik.sdk.compiler.constructs.python.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
@@ -64,7 +65,7 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     for keyword in keywords.keys() - allowed if allowed is not None else ():
         raise to.refuse(node, f"a workflow does not support `{keyword}=` of {name}(). Move this into a @task")
     if name == "datetime.datetime.now" and not (node.args or keywords):
-        raise to.refuse(node, "datetime.now() depends on the machine's time zone. Write datetime.now(UTC)")
+        raise to.refuse(node, f"datetime.now() {NEEDS_ZONE}")
     _, operands, positional, named = _arguments(name, node, [], to)
     if name == "random.shuffle" and positional:
         to.mutate(positional[0], None, node)

@@ -31,7 +31,7 @@ from konik.sdk.compiler.constructs.common import (
     tables,
 )
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
-from konik.sdk.compiler.constructs.common.refusals import refusal_of
+from konik.sdk.compiler.constructs.common.refusals import NEEDS_ZONE, refusal_of
 from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for, is_unpacking
 from konik.sdk.compiler.constructs.python import (
     built_ins,
@@ -310,7 +310,7 @@ def _django_now(node: ast.Call, to: Translator) -> Operand:
     _exactly(0, node, to)
     settings = sys.modules["django.conf"].settings
     if settings.configured and not settings.USE_TZ:
-        raise to.refuse(node, "without USE_TZ, now() depends on the machine's time zone. Write datetime.now(UTC)")
+        raise to.refuse(node, f"without USE_TZ, now() {NEEDS_ZONE}")
     return Computed(ir.call("datetime.datetime.now", to.code(Known(UTC), node)), datetime)
 
 
