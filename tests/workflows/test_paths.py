@@ -1,10 +1,15 @@
 """A workflow computes with the paths of `pathlib` as CPython does, and sends and receives them."""
 
 import random
+from datetime import timedelta
+from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
+from konik.sdk.values.codec import containers, libraries
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.workflows.python import module_of, same_as_python
 
 PROGRAM = """
@@ -12,7 +17,7 @@ import copy, json, logging, os
 from dataclasses import asdict, dataclass
 from pathlib import Path, PurePath, PurePosixPath
 from pydantic import BaseModel
-from konik.sdk import task, workflow
+from konik.sdk import sleep, task, workflow
 
 ROOT = Path("/srv/media")
 
@@ -107,3 +112,32 @@ def test_a_path_goes_to_tasks_and_comes_from_them(expression):
 def test_a_member_that_needs_the_machine_is_refused(use):
     with pytest.raises(WorkflowSyntaxError, match="into a @task"):
         flow_of(f"(ROOT / a).{use}").compile()
+
+
+WAITING = """
+@workflow
+def waiting(upload: Upload, paths: set[Path]) -> str:
+    path = download("a.pdf")
+    sleep(60)
+    listed(upload)
+    sizes(paths)
+    return RESULT
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("result", "expected"),
+    [("keep(path, None)", "(PosixPath('/tmp/a.pdf'), None)"), ("path.stem + upload.copies[0].name", "ac")],
+)
+def test_a_run_that_could_only_pass_its_paths_on_is_migrated(result, expected):
+    source = PROGRAM + WAITING
+    with sdk_of_any_version("8"), patch.object(containers, "PATHS", ()), patch.object(libraries, "_OF_PATHS", ()):
+        old = module_of(source.replace("RESULT", "keep(path, None)"))
+        cluster = cluster_of_version(8)
+        cluster.deploy(old.waiting)
+        run = cluster.start(old.waiting, old.Upload(path="b", copies=["c"]), {Path("d")})
+    activate(cluster, 9)
+    cluster.deploy(module_of(source.replace("RESULT", result)).waiting, migrate=True)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == expected
