@@ -1,6 +1,7 @@
 """A workflow computes with the paths of `pathlib` as CPython does, and sends and receives them."""
 
 import random
+from copy import replace
 from datetime import timedelta
 from pathlib import Path
 from unittest.mock import patch
@@ -9,6 +10,8 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from konik.sdk.values.codec import containers, libraries
+from konik.statemachine.programs import meter
+from konik.testing import Cluster
 from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.workflows.python import module_of, same_as_python
 
@@ -141,3 +144,12 @@ def test_a_run_that_could_only_pass_its_paths_on_is_migrated(result, expected):
     cluster.deploy(module_of(source.replace("RESULT", result)).waiting, migrate=True)
     cluster.skip(timedelta(minutes=1))
     assert run.result == expected
+
+
+def test_a_path_has_the_length_limit_of_a_string(monkeypatch):
+    monkeypatch.setattr(meter, "LARGE", replace(meter.LARGE, text=100_000))
+    flow = flow_of("Path(a * 60_000, b * 60_000).is_absolute()")
+    cluster = Cluster(flow)
+    cluster.start(flow, [("a", "b")])
+    (incident,) = cluster.incidents()
+    assert "limit of 100,000" in incident.error

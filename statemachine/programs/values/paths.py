@@ -58,6 +58,7 @@ def class_of(path: Opaque) -> type[AnyPath]:
 
 def make(meter: Meter, name: str, parsed: ParsedPath) -> Opaque:
     text = str(parsed)
+    meter.spend_text(len(text))
     meter.spend(_COST + len(text) // 4)
     return Opaque(meter, name, json.dumps(text, ensure_ascii=False))
 
