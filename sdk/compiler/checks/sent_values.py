@@ -103,7 +103,7 @@ def needs_classes(node: Node, argument: ir.Argument, to: Translator) -> bool:
 
 
 def needs_zones(node: Node, argument: ir.Argument, to: Translator) -> bool:
-    """Whether the argument's reader takes a TIMESTAMP for an instant: the cluster, or a program that is not Python's."""
+    """Whether the reader takes a TIMESTAMP for an instant: the cluster, or a program that is not Python's."""
     if any(argument.field is time for time in (node.timeout, node.deadline, node.sleep.timestamp, node.user_task.due)):
         return True
     return argument.field is not node.user_task.shown and not needs_classes(node, argument, to)

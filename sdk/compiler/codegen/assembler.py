@@ -14,7 +14,7 @@ from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks.sent_values import needs_classes, needs_zones
 from konik.sdk.compiler.codegen import decimals, graph
 from konik.sdk.compiler.source import parameter_at
-from konik.sdk.compiler.translation import secret_constants, zones
+from konik.sdk.compiler.translation import environment, secret_constants, zones
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import unwrapped
@@ -102,7 +102,11 @@ class Assembler:
         return declared
 
     def _refuse_secret_default(self, variable: ir.Variable, default: object) -> None:
-        """A literal in the signature is a placeholder."""
+        """A default is stored whole, as every input is. A literal in the signature is a placeholder."""
+        if environment.is_settings(default):
+            problem = f"the default of {variable.name!r} would be stored with the workflow, with all its settings"
+            advice = "Remove the parameter, and read the module's object in the body"
+            raise self._to.refuse(parameter_at(self._tree, variable.name), f"{problem}. {advice}")
         written = (*self._tree.args.defaults, *self._tree.args.kw_defaults)
         is_literal = any(isinstance(each, ast.Constant) and each.value == default for each in written)
         if not is_literal and secret_constants.holds_secret(default, variable.type):

@@ -36,3 +36,9 @@ def is_read_by(make: Callable[[], object]) -> bool:
     finally:
         sys.setprofile(profiler)
     return is_read
+
+
+def is_settings(value: object) -> bool:
+    """Whether it is an object of pydantic-settings, whose fields come from the environment."""
+    library = sys.modules.get("pydantic_settings")
+    return library is not None and isinstance(value, library.BaseSettings)

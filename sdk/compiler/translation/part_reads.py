@@ -4,12 +4,13 @@ The analysis follows each container from the expression that builds it, through 
 containers, to the items and fields that are taken from it. It follows literals too, because they may be keys. It
 ignores the order of statements, and does not tell the calls of one function apart.
 
-A container *escapes* at any operation that this module does not know, such as a step, a comparison, formatting or a
-change in place. All its parts then count as read. An error therefore keeps a value that no run reads, and never loses
-one that a run needs.
+A container *escapes* at any operation that this module does not know, such as a step, a comparison or a change of a
+constant. All its parts then count as read. An error therefore keeps a value that no run reads, and never loses one that
+a run needs.
 """
 
 import enum
+import re
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -23,9 +24,14 @@ from konik.sdk.values.records import library_of
 _UNKNOWN: Final = object()
 """As a value, one that is not followed. As the key of a part, a key that only a run knows."""
 
+_TUPLE: Final = "tuple"
+"""The role of a container that is a tuple."""
+
 _COLLECTIONS: Final[dict[type, type]] = {tree.DictDisplay: dict, tree.ListDisplay: list, tree.TupleDisplay: list}
 _READS_NO_PART: Final = frozenset({"bool", "len", "type", "konik.has_own"})
 _KEEPS_ITEMS: Final = frozenset({"iter", "list", "reversed", "tuple"})
+_ONLY_STR_FIELDS: Final = re.compile(r"(?:[^%]|%[-+ #\d.]*[%sdif])*")
+"""A format for `%` that calls no `repr`."""
 
 _Values = set[Hashable]
 """What an expression can give: containers, literals, members of enums, and `_UNKNOWN`."""
@@ -41,6 +47,9 @@ class Container:
     parts: defaultdict[Hashable, _Values] = field(default_factory=lambda: defaultdict(set))
     read: set[Hashable] = field(default_factory=set)
     has_escaped: bool = False
+    is_constant: bool = False
+    is_tuple: bool = False
+    """Whether it is certainly a tuple that the code has built."""
 
 
 def constant_parts(constant: ir.Constant) -> dict[Hashable, tree.Expression]:
@@ -141,7 +150,7 @@ class PartReads:
             if not (parts := constant_parts(constant)):
                 self._consume(constant.code)
             kind = _COLLECTIONS.get(type(constant.code), type(constant.value))
-            container = self.constants[id(constant.value)] = Container(kind, len(parts))
+            container = self.constants[id(constant.value)] = Container(kind, len(parts), is_constant=True)
             container.parts.update((key, self._values(code)) for key, code in parts.items())
             if isinstance(constant.code, tree.DictDisplay):
                 self._consume([pair.key for pair in constant.code.pairs])
@@ -151,7 +160,7 @@ class PartReads:
 
     def _build(self, node: tree.Node, kind: type, parts: Iterable[tuple[Hashable, _Values]], role: str = "") -> _Values:
         """The container that a node builds. `role` tells several of one node apart."""
-        container = self._built.setdefault((id(node), role), Container(kind))
+        container = self._built.setdefault((id(node), role), Container(kind, is_tuple=role == _TUPLE))
         for key, values in parts:
             self._add(container.parts[key], values)
             self._escape(values if container.has_escaped else ())
@@ -196,6 +205,51 @@ class PartReads:
         containers, others = self._only(self._values(code), dict)
         return others.union(containers)
 
+    def _insert(self, owners: _Values, keys: _Values, values: _Values) -> None:
+        """Follows values into the lists and dicts that the code has built."""
+        built = [each for each in owners if isinstance(each, Container) and each.kind in (list, dict)]
+        built = [container for container in built if not container.is_constant and not container.has_escaped]
+        if others := owners.difference(built):
+            self._escape([*others, *values])
+        for container in built:
+            if container.kind is dict:
+                for key in keys:
+                    self._add(container.parts[key], values)
+            else:  # A negative index now counts from another end.
+                self._add(container.parts[_UNKNOWN], values.union(*container.parts.values()))
+
+    def _print(self, values: _Values, is_repr: bool, enclosing: tuple[Container, ...] = ()) -> _Values:
+        """Follows `str` or `repr`, which read only what the class shows."""
+        for container in [each for each in values if isinstance(each, Container) and each not in enclosing]:
+            entry = self._to.module.entry(container.kind) if container.kind in self._to.module.class_ids else {}
+            methods = entry.get("methods", {})
+            # A model's `str` lists its fields without calling its `repr`.
+            uses_repr = is_repr or ("__str__" not in methods and entry.get("library") != "pydantic")
+            shown = {each["name"] for each in entry.get("fields", ()) if each.get("repr", True)}
+            if (own := methods.get("__repr__" if uses_repr else "__str__")) is not None:
+                self._escape(self._call(own, [{container}], {}))
+            elif container.kind in (list, dict):
+                self._print(self._read(container, {_UNKNOWN}), True, (*enclosing, container))
+            elif shown and shown <= container.parts.keys():
+                self._print(self._read(container, shown), True, (*enclosing, container))
+            else:
+                self._escape([container])
+        return {_UNKNOWN}
+
+    def _interpolate(self, templates: _Values, operands: _Values) -> _Values:
+        """Follows `%`, with which a log line is formatted too."""
+        if not all(isinstance(text, str) and _ONLY_STR_FIELDS.fullmatch(text) for text in templates):
+            self._escape(templates | operands)
+            return {_UNKNOWN}
+        for operand in (each for each in operands if isinstance(each, Container)):
+            if operand.is_tuple:
+                self._print(self._read(operand, {_UNKNOWN}), is_repr=False)
+            elif operand.kind is list or issubclass(operand.kind, tuple):  # It may or may not be unpacked.
+                self._escape([operand])
+            else:
+                self._print({operand}, is_repr=False)
+        return {_UNKNOWN}
+
     # Statements
 
     def _run(self, block: Iterable[tree.Node]) -> None:
@@ -235,6 +289,8 @@ class PartReads:
                     self._store(inner, self._elements(values, None if has_star else {position}))
             case tree.StarTarget(inner):
                 self._store(inner, self._build(target, list, [(_UNKNOWN, values)]))
+            case tree.Item(owner, index) if not isinstance(index, tree.SliceIndex):
+                self._insert(self._values(owner), self._keys(index), values)
             case _:
                 self._consume(target)
                 self._escape(values)
@@ -262,7 +318,10 @@ class PartReads:
             case tree.Item(owner, tree.SliceIndex() as bounds):
                 self._consume(bounds)
                 containers, others = self._only(self._values(owner), list)
-                return others | self._build(code, list, [(_UNKNOWN, self._elements(set(containers)))])
+                for container in containers:
+                    role = _TUPLE if container.is_tuple else ""
+                    others |= self._build(code, list, [(_UNKNOWN, self._elements({container}))], role)
+                return others
             case tree.Item(owner, index):
                 return self._item(self._values(owner), self._keys(index))
             case tree.Attribute(owner, name):
@@ -279,6 +338,14 @@ class PartReads:
                 return self._ignore_parts(code)
             case tree.BuiltInCall(name) if name in _READS_NO_PART:
                 return self._ignore_parts(code)
+            case tree.BuiltInCall("str", [str(text)], keywords) if not keywords:
+                return {text}
+            case tree.FormatField(value, conversion, None):
+                return self._print(self._values(value), is_repr=conversion in ("r", "a"))
+            case tree.BuiltInCall("str" | "repr" as name, [value], keywords) if not keywords:
+                return self._print(self._values(value), is_repr=name == "repr")
+            case tree.BinaryOp("%", template, operand):
+                return self._interpolate(self._values(template), self._values(operand))
             case tree.Statement():
                 self._run([code])
                 return set()
@@ -297,7 +364,7 @@ class PartReads:
             case tree.ListDisplay(items) | tree.TupleDisplay(items):
                 has_star = any(isinstance(item, tree.Star) for item in items)
                 parts = [(_UNKNOWN if has_star else at, self._displayed(item)) for at, item in enumerate(items)]
-                return self._build(code, list, parts)
+                return self._build(code, list, parts, _TUPLE if isinstance(code, tree.TupleDisplay) else "")
             case tree.DictDisplay(pairs):
                 found = self._build(code, dict, [])
                 for pair in pairs:
@@ -396,6 +463,9 @@ class PartReads:
         for id, selves in called.items():
             self._escape(selves if positional is None else ())
             found |= self._call(id, None if positional is None else [selves, *positional], keywords)
+        if call.name == "append" and not called and positional is not None and len(positional) == 1:
+            self._insert(others, {_UNKNOWN}, positional[0])
+            return {None}
         dicts, unknown = self._only(others, dict)
         match call.name, positional:
             case "get", [_, *defaults]:

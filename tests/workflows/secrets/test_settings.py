@@ -11,7 +11,7 @@ from tests.workflows.python import both_outcomes, load
 SECRET = "hunter2-of-production"
 
 MODULE = """
-import asyncio, enum, functools, os
+import asyncio, enum, functools, logging, os
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 import pydantic
@@ -78,6 +78,21 @@ SERVICE = Service()
 class Account(NamedTuple):
     key: str
     fee: int
+
+@dataclass
+class Gateway:
+    name: str
+    key: str
+
+    def __str__(self):
+        return self.name
+
+@dataclass
+class Mailer:
+    host: str
+    password: str = field(repr=False)
+
+GATEWAY, MAILER = Gateway("stripe", KEY), Mailer("smtp", KEY)
 
 class Name(enum.StrEnum):
     LIMIT = "limit"
@@ -160,6 +175,10 @@ READ_IN_PART = [
     "return [sorted(ACCOUNTS, key=lambda x: -x.fee)[0].fee, max(ACCOUNTS, key=lambda x: x.fee).fee]",
     "return [get_settings().approval_from, get_settings().needs_approval(euros), is_large(euros, get_settings())]",
     "return [echo(tenant['fee']) for tenant in parallel(list(TENANTS.values()))]",
+    "found = []\nfor tenant in TENANTS.values():\n  found.append(tenant)\nreturn [echo(it['fee']) for it in found]",
+    "found = {}\nfound[region] = settings\nreturn found['eu'].needs_approval(euros)",
+    "return [f'{GATEWAY} {MAILER!r}', str(GATEWAY), str([MAILER]), '%s: %d' % (GATEWAY, euros)]",
+    "logging.info('using %s and %s', GATEWAY, MAILER)\nlogging.info('using %s', GATEWAY)",
     "match CONFIG:\n  case {'limit': int(limit)}:\n    return limit",
 ]
 
@@ -189,6 +208,12 @@ def test_no_digest_depends_on_an_unread_value():
         "key, _ = ACCOUNTS[euros % 2]\nreturn key",
         "names = {'a': 'limit'}\nnames['a'] = 'key'\nreturn CONFIG[names['a']]",
         "found = []\nfound.append(TENANTS[region])\nreturn found[-1]['key']",
+        "found = [ACCOUNTS[0], ACCOUNTS[1]]\nfound.append(None)\nreturn found[-2].key",
+        "found = []\nfound.append(GATEWAY)\nreturn f'{found}'",
+        "found = {}\nfound['a'] = CONFIG\nreturn echo(found)",
+        "return '%r' % (GATEWAY,)",
+        "return '%s' % [GATEWAY][:1]",
+        "return f'{GATEWAY!r}'",
         "first, *others = TENANTS.values()\nreturn others[-1]['key']",
         "chosen = settings\nreturn chosen.limit(*['us'])",
         "return current().limit('us')",
@@ -222,3 +247,9 @@ def test_the_masked_result_of_a_cached_getter_is_refused():
 def test_a_read_of_the_environment_is_refused(read):
     with pytest.raises(WorkflowSyntaxError, match="would be read at compile time. Read it into a constant"):
         definition_of(f"return {read}")
+
+
+def test_settings_are_refused_as_the_default_of_an_input():
+    source = source_of("return chosen.approval_from").replace("euros: int) -> Any", "chosen: Settings = settings)")
+    with pytest.raises(WorkflowSyntaxError, match="the default of 'chosen' would be stored"):
+        load(source, "with_settings").flow.compile()
