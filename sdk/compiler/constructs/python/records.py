@@ -77,7 +77,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     given = _given(kind, arguments, node, to)
     check_envelopes(kind, given, node, to)
     if make is None and validated_models.can_build(kind) and not arguments.positional:
-        if any(validated_models.converts_dict(type_of(each), record.fields[name].type) for name, each in given.items()):
+        if any(validated_models.converts_dict(each, record.fields[name].type) for name, each in given.items()):
             return validated_models.from_keywords(kind, arguments.keywords, node, to)
     if make is not None and library_of(kind) == "pydantic" and _needs_pydantic(make, given):
         return _built_now(make, kind, to.refuse(node, f"only a @task can build this {kind.__name__}"), node, to)

@@ -43,7 +43,14 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
         return _record(kind, positional, entries, node, to)
     if positional:
         raise to.refuse(node, f"{kind.__name__} takes keyword arguments only. Write {kind.__name__}(field=…)")
-    return _model(kind, tree.Keywords(kind.__name__, entries, None), node, to)
+    row = tree.Keywords(kind.__name__, entries, None)
+    if _needs_worker(kind):
+        return validated_models.from_row(kind, row, {name: each for name, each in keywords if name}, node, to)
+    return _model(kind, row, node, to)
+
+
+def _needs_worker(kind: Any) -> bool:
+    return bool(validated_models.inside(kind)) and validated_models.can_build(kind) and not kind.__pydantic_root_model__
 
 
 def _record(kind: type, positional: list[Operand], entries: list[tree.Pair], node: ast.Call, to: Translator) -> Operand:
@@ -98,8 +105,6 @@ def _obstacles(kind: Any) -> list[str]:
 
 def _model(kind: Any, keywords: tree.Expression, node: ast.Call, to: Translator) -> Operand:
     record = record_of(kind)
-    if record.validator and validated_models.can_build(kind) and not kind.__pydantic_root_model__:
-        return validated_models.from_value(kind, Computed(keywords), node, to)
     for cause in _obstacles(kind):
         raise to.refuse(node, f"a workflow cannot build a {kind.__name__}, which has {cause}. Build it in a @task")
     to.use(Operation.CONSTRUCTION, node, kind)

@@ -4,6 +4,7 @@ Order(id=id, lines=lines)       step: Order.model_validate({"id": id, "lines": l
 """
 
 import ast
+from collections.abc import Mapping
 from typing import Any, TypedDict
 
 from konik.api.programs import tree
@@ -32,16 +33,39 @@ def inside(annotation: Annotation) -> set[type]:
     return {kind for kind in records if library_of(kind) == "pydantic" and record_of(kind).validator}
 
 
-def converts_dict(given: Annotation, wanted: Annotation) -> bool:
-    """Whether pydantic certainly has to make a model with validators from a dict in the argument."""
+def converts_dict(argument: Operand, wanted: Annotation) -> bool:
+    """Whether pydantic has to make a model with validators from a dict in the argument, or from an untyped item."""
+    if _is_untyped_item(argument):
+        return bool(inside(wanted))
+    given = type_of(argument)
     given_classes = set(classes_in(given, Operation.DEEP_COPY))
     if dict not in given_classes or dict in classes_in(wanted, Operation.COPY):
         return False
     return bool(inside(wanted)) and not inside(given)
 
 
+def _is_untyped_item(argument: Operand) -> bool:
+    match argument:
+        case Computed(tree.Item() | tree.MethodCall(_, "get")):
+            return type_of(argument) in (None, Any)
+        case _:
+            return False
+
+
+def from_row(kind: type, row: tree.Expression, named: Mapping[str, Operand], node: ast.AST, to: Translator) -> Operand:
+    """For `Model(**row)`. `named` has the keywords that are written out."""
+    fields = _types_by_keyword(kind)
+    declared = {key: _object_or_data(wanted) for key, wanted in fields.items()}
+    declared |= {name: _declared(type_of(value), fields.get(name)) for name, value in named.items()}
+    return _step(kind, Computed(row), declared, node, to)
+
+
+def _types_by_keyword(kind: type) -> dict[str, Annotation]:
+    return {key: field.type for field in record_of(kind).fields.values() for key in (field.name, field.argument)}
+
+
 def from_keywords(kind: type, keywords: dict[str, Operand], node: ast.AST, to: Translator) -> Operand:
-    fields = {key: field.type for field in record_of(kind).fields.values() for key in (field.name, field.argument)}
+    fields = _types_by_keyword(kind)
     declared = {name: _declared(type_of(value), fields.get(name)) for name, value in keywords.items()}
     data = tree.DictDisplay([tree.Pair(name, to.code(value, node)) for name, value in keywords.items()])
     return _step(kind, Computed(data), declared, node, to)
@@ -57,7 +81,14 @@ def _declared(given: Annotation, wanted: Annotation) -> Annotation:
     if _needs_declaration(classes):
         return given
     may_be_objects = object in classes and dict not in classes
-    return wanted if may_be_objects and _needs_declaration(set(classes_in(wanted, Operation.DEEP_COPY))) else Any
+    return _object_or_data(wanted) if may_be_objects else Any
+
+
+def _object_or_data(wanted: Annotation) -> Annotation:
+    """The type for a value that may have the field's classes already, or be the data to make them from."""
+    if not _needs_declaration(set(classes_in(wanted, Operation.DEEP_COPY))):
+        return Any
+    return Any | wanted  # In this order, the worker leaves plain data to the model.
 
 
 def _needs_declaration(classes: set[type]) -> bool:
