@@ -331,6 +331,12 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus, bytes_m
                 raise error.__cause__ from None
             return _unusable(attempt, VAR_SUB_ERROR, str(error))
         except InvalidValue as error:
+            if (
+                (plan := task.plan) is not None
+                and plan.outlasts_lost_results
+                and task.task_def not in plan.declarations
+            ):
+                attempt.error.is_result_lost = status == TASK_SUCCESS
             return _unusable(attempt, VAR_SUB_ERROR, f"Task output incompatible with declared return type: {error}")
         if status == TASK_SUCCESS:
             return _check_declared(task, status, request.output, "the result")

@@ -123,6 +123,20 @@ def test_code_that_reads_it_is_held_until_a_rescue_repeats_the_call_with_its_key
     assert run.result == 5 and keys == [keys[0]] * 2
 
 
+def test_a_scalar_of_another_type_is_lost_too():
+    @task
+    def total() -> float:
+        return Decimal(5)
+
+    @workflow
+    def summing() -> float:
+        undo(release, "o-1")
+        return total()
+
+    cluster, run = started(summing)
+    assert run.is_held and "its result is lost" in cluster.incidents()[0].error and cluster.calls == [("total",)]
+
+
 def test_an_operator_supplies_the_result(monkeypatch):
     cluster, run = started(reading)
     connect(monkeypatch, cluster)
