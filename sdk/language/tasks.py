@@ -23,6 +23,7 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk import source_files
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionError
 from konik.sdk.language import drawn_defaults, rehearsal
 from konik.sdk.language.calendars import CalendarOptions
@@ -36,6 +37,7 @@ from konik.sdk.options import takes_options
 from konik.sdk.released_bytecode import names_in
 from konik.sdk.values import rules
 from konik.sdk.values.annotations import remarks
+from konik.sdk.values.codec.shape import ADMITS_NONE
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.envelopes import is_envelope
 from konik.sdk.values.losses import losses_in
@@ -170,6 +172,8 @@ class Task(Generic[Function]):  # noqa: UP046
     """
 
     __name__: str  # of the function, from update_wrapper
+    _checks_values = False
+    """Whether the compiler has added the task, to have a class check a value. No user has written its signature."""
 
     def __init__(
         self,
@@ -225,7 +229,9 @@ class Task(Generic[Function]):  # noqa: UP046
         """The first use reads the annotations, so that they may name a class that is defined after the task."""
         if self.plain is not self:
             return self.plain._signature
-        signature = _checked_signature(self.function, self._early_hints or _hints(self.function))
+        signature = _checked_signature(
+            self.function, self._early_hints or _hints(self.function), warns=not self._checks_values
+        )
         if not any(each.has_default for each in signature.parameters):
             return signature
         written = inspect.unwrap(getattr(self.function, "__func__", self.function))
@@ -347,8 +353,11 @@ class Task(Generic[Function]):  # noqa: UP046
                 f"{self.name} takes {len(inputs)} variables, but the TaskDef has {count}; "
                 "register the task under another name, or change the function to match the TaskDef"
             )
-        given = [self._argument(variable, each) for variable, each in zip(scheduled.variables, inputs, strict=False)]
-        if scheduled.source.wf_spec_id.name.startswith(TASK_PREFIX):
+        is_job = scheduled.source.wf_spec_id.name.startswith(TASK_PREFIX)
+        is_python_call = scheduled.keeps_classes and not is_job
+        with setting(ADMITS_NONE, is_python_call and not self._checks_values):
+            given = [self._argument(value, each) for value, each in zip(scheduled.variables, inputs, strict=False)]
+        if is_job:
             for value, each in zip(given, inputs, strict=False):
                 self._require_valid(value, each)
         values = iter([*given, *(each.default for each in inputs[count:])])
@@ -488,12 +497,13 @@ def _checked(function: Any, name: str | None) -> Any:
     return function
 
 
-def _checked_signature(function: Callable[..., Any], hints: dict[str, Any]) -> _Signature:
+def _checked_signature(function: Callable[..., Any], hints: dict[str, Any], *, warns: bool) -> _Signature:
     signature = _Signature(function.__name__, _parameters(function, hints), hints.get("return", object))
     code = getattr(inspect.unwrap(function), "__code__", None)
     with suppress(UnresolvedAnnotation):  # A local call needs no readable fields. `definition` checks again.
         signature.added_to(PutTaskDefRequest())
-        signature.warn_of_problems(*((code.co_filename, code.co_firstlineno) if code else (function.__name__, 1)))
+        if warns:
+            signature.warn_of_problems(*((code.co_filename, code.co_firstlineno) if code else (function.__name__, 1)))
     return signature
 
 

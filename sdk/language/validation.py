@@ -36,6 +36,8 @@ def validate[T](value: T) -> T:
 class Validation(Task[Any]):
     """A worker builds a task's argument with its class. This task gets the class's refusal in place of the argument."""
 
+    _checks_values = True
+
     @override
     def _argument(self, variable: VarNameAndVal, parameter: Parameter) -> Any:
         try:

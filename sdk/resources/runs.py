@@ -26,6 +26,7 @@ from konik.api.pb.wf_run_pb2 import Erasure, WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.arguments import NO_CONTENT, content_for
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
@@ -50,6 +51,7 @@ from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.searches import descendants
 from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, StreamReader, signed_address
+from konik.sdk.values.codec.shape import ADMITS_NONE
 from konik.sdk.values.conversion import from_value
 lazy from konik.sdk.transport.interfaces import ApiClient
 
@@ -135,7 +137,11 @@ class Run[R]:
             raise await self._failed(run)
         output, is_masked = run.thread_runs[0].output, run.thread_runs[0].output_masked
         subject, advice = f"the result of run {self.id}", "Wait with ended() instead"
-        read = partial(masked_values.read, output, self._returns, subject, advice, is_masked)
+
+        def read() -> Any:
+            with setting(ADMITS_NONE, True):
+                return masked_values.read(output, self._returns, subject, advice, is_masked)
+
         return cast(R, await self._converted(read))
 
     async def _converted[V](self, convert: Callable[[], V]) -> V:

@@ -165,3 +165,44 @@ def test_version_8_refuses_these_inputs(any_version, annotation, value):
         old_program.start(module.flow, value)
     with pytest.raises(KonikError, match="do not fit"):
         cluster_of_version(8).start(module.echo, value)
+
+
+PASSING_NONE = """
+from {module} import *
+from enum import Enum
+from typing import Literal, TypedDict
+
+class Size(Enum):
+    SMALL = "s"
+
+class Entry(TypedDict):
+    name: str
+
+@task
+def find() -> dict:
+    return {{"none": None}}
+
+@task
+def show(value: {annotation}) -> str:
+    return repr(value)
+
+@workflow
+def flow() -> tuple[str, {annotation}]:
+    none = find()["none"]
+    return show({value}), {value}
+"""
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"),
+    [
+        ("str", "none"),
+        ("Row", "none"),
+        ("Row", "Row(none)"),
+        ("Entry", "{'name': none}"),
+        ("tuple[Size, Literal['a'], list[int], int | str]", "(none, none, none, none)"),
+    ],
+)
+def test_a_task_and_a_client_get_none_for_a_type_that_is_not_optional(annotation, value):
+    flow = module_of(PASSING_NONE.format(module=__name__, annotation=annotation, value=value)).flow
+    assert Cluster(flow).start(flow).result == flow()

@@ -64,6 +64,8 @@ class Enumeration(Shape):
 
     @override
     def read(self, document: Document, exact: bool) -> Any:
+        if self.is_admitted_none(document, exact):
+            return None
         raw = self.compile(Any, self.dialect).read(untagged(document), exact)
         if type(raw) not in MEMBER_VALUES:
             raise self.misfit(document)
@@ -119,6 +121,8 @@ class Choice(Shape):
 
     @override
     def read(self, document: Document, exact: bool) -> Any:
+        if self.is_admitted_none(document, exact):
+            return None
         with suppress(ValueConversionError):
             if (value := self.base.read(document, exact)) in self.values:
                 return value

@@ -62,7 +62,7 @@ class Scalar(Shape):
 
     @override
     def read(self, document: Document, exact: bool) -> Any:
-        if type(document) is self.kind:
+        if type(document) is self.kind or self.is_admitted_none(document, exact):
             return document
         try:
             if isinstance(document, Tagged):

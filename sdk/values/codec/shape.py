@@ -23,6 +23,9 @@ _NAME_BYTES_MAX = 200
 IS_PROBING = ContextVar("is_probing", default=False)
 """Whether documents are only written to be read back and compared, so that they never leave the process."""
 
+ADMITS_NONE = ContextVar("admits_none", default=False)
+"""Whether None is a value of every type, as in a call between Python functions, which checks no annotation."""
+
 
 class Dialect(enum.Enum):
     """The place of a value, which decides how a few types are written."""
@@ -148,9 +151,15 @@ class Shape(ABC):
 
     def read_other(self, document: Document, exact: bool) -> Any:
         """Reads a document that has none of this shape's classes. Only one with a needless tag can still fit."""
+        if self.is_admitted_none(document, exact):
+            return None
         if not isinstance(document, Tagged):
             raise self.misfit(document)
         return self.read(document.document, exact)
+
+    def is_admitted_none(self, document: Document, exact: bool) -> bool:
+        """Only pydantic checks annotations, so the fields of its models admit none."""
+        return document is None and not exact and self.dialect is not Dialect.PYDANTIC and ADMITS_NONE.get()
 
     def fits(self, value: Any) -> bool:
         """Whether the value has exactly this type, at any depth. It decides among a union's members of one class."""

@@ -5,7 +5,7 @@ keeps `None`, bools and numbers, and fails for other values only where it uses t
 tolerates only `None`, outside pydantic models.
 
 A missing field without a default, and a value that fits no member of a union, always raise an error. Python workers and
-typed results refuse all these values.
+typed results refuse all these values but None.
 """
 
 from abc import ABC, abstractmethod

@@ -52,7 +52,7 @@ def test_a_local_run_lists_keyword_arguments_as_the_kit_does():
 
 def test_a_task_whose_arguments_do_not_fit_is_not_called():
     cluster = Cluster(troubled, retries=False)
-    assert cluster.start(troubled, "none", {}).is_held
+    assert cluster.start(troubled, "literal", {}).is_held
     assert cluster.calls == []
 
 

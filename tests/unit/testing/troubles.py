@@ -25,7 +25,7 @@ class Row(pydantic.BaseModel):
 
 @task(retries=0)
 def greet(name: str) -> str:
-    return name
+    return str(name)
 
 
 @task(retries=0)
@@ -83,7 +83,7 @@ def troubled(how: str, row: dict[str, str]) -> str:
 
 
 OUTCOMES = {
-    "none": "VAR_SUB_ERROR",
+    "none": "None",
     "literal": "VAR_SUB_ERROR",
     "constructor": "VAR_SUB_ERROR",
     "constraint": "VAR_ERROR",
