@@ -13,7 +13,7 @@ import inspect
 import warnings
 from collections.abc import Callable, Coroutine, Generator
 from contextlib import contextmanager, suppress
-from typing import Any, cast
+from typing import Any, NoReturn, cast
 
 import grpc
 
@@ -26,11 +26,13 @@ from konik.api.pb.task_requests_pb2 import (
 )
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Interceptor, Task, TaskContext, WorkerError, task_context
+from konik.sdk import Interceptor, Task, TaskContext, WorkerError, source_files, task_context
 from konik.sdk.language import attempts, task_loop
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.named_limits import named_limits
+from konik.sdk.language.retries import SkippedWork
 from konik.sdk.transport.statuses import from_status
+from konik.sdk.values.annotations import may_be_none
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.runs.tasks import queue_pauses
 from konik.statemachine.storage import keys
@@ -231,6 +233,8 @@ class InProcessWorker:
         is_replaced = task.function is not self._defined[task.name]
         if not is_replaced and (mock := self.patches.mock_of(task)) is not None:
             task = _with_function(task, calling(mock, task))
+        elif not is_replaced and _lacks_result(task):
+            task = _with_function(task, calling(functools.partial(_refuse_declared, task.name), task))
         sink = self._engine.streams.sink(scheduled, functools.cache(lambda: self._run_of(scheduled)))
         self._running.append(attempt := Attempt(self._engine, scheduled, self._on_wait))
         attempt.pass_on_cancellation()
@@ -284,6 +288,16 @@ class InProcessWorker:
         with suppress(Refused):
             return cast(WfRun, self._engine.get("GetWfRun", scheduled.task_run_id.wf_run_id, WfRun))
         return None
+
+
+def _lacks_result(task: Task[Any]) -> bool:
+    needs_result = task.returns not in (object, Any) and not may_be_none(task.returns)
+    return needs_result and source_files.is_stub(task.function)
+
+
+def _refuse_declared(name: str, /, *args: object, **kwargs: object) -> NoReturn:
+    """No Python worker runs the empty body of a declared task, so its None must not pass for a result."""
+    raise SkippedWork(f"{name} is only declared, so a cluster would wait for its worker. Use cluster.replace")
 
 
 def _with_function(task: Task[Any], function: Callable[..., Any]) -> Task[Any]:

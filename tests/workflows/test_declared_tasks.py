@@ -9,6 +9,7 @@ from konik.api.pb.task_def_pb2 import TaskDef
 from konik.sdk import (
     AlreadyExists,
     DeployError,
+    RunFailed,
     Var,
     Worker,
     WorkerError,
@@ -202,3 +203,15 @@ def test_a_local_run_expects_no_result_without_an_annotation(recwarn):
 
     greet()
     assert not recwarn
+
+
+def test_the_kit_invents_no_result_for_a_declared_task():
+    @task
+    def profile(user: str) -> dict: ...
+
+    @workflow
+    def load() -> dict:
+        return profile("ada")
+
+    with pytest.raises(RunFailed, match="profile is only declared, so a cluster would wait for its worker"):
+        _ = Cluster(load).start(load).result
