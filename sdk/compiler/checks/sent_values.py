@@ -478,11 +478,11 @@ def _changes_only_fields(body: tree.Block, to: Translator) -> bool:
 def _updated_items(call: tree.MethodCall) -> list[tree.Pair]:
     """The items that a dict's `update` assigns. It is empty unless the call lists them all."""
     pairs = [tree.Pair(name, value) for name, value in call.keywords.items()]
-    match [ir.built(argument) for argument in call.arguments]:
+    match call.arguments:
         case []:
             return pairs
-        case [tree.DictDisplay(listed)] if all(ir.is_literal(pair.key) for pair in listed):
-            return [*listed, *pairs]
+        case [tree.DictDisplay(listed) | ir.Constant(tree.DictDisplay(listed))]:
+            return [*listed, *pairs] if all(ir.is_literal(pair.key) for pair in listed) else []
         case _:
             return []
 
