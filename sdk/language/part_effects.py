@@ -1,7 +1,9 @@
 """Tracks what checkpointed parts change in the task's objects, because a retry skips the stored parts.
 
 A retry restores the numbers that a skipped part has assigned, such as an offset or a count of requests. No other value
-is stored, because it may be a secret or a connection. An object that lacks such a change is *stale*.
+is stored, because it may be a secret or a connection. An object that lacks such a change is *stale*. A loop may go on
+with it, as with a client that logs its calls, because the arguments say what each turn does. Another function may need
+the change, such as the one that completes an upload, and so may a repeated call, such as one that moves a cursor.
 
 The changes are no inputs of later parts: all attempts agree on the attributes as they would be if no part had run.
 """
@@ -31,6 +33,9 @@ class _Change(NamedTuple):
 type _Changes = dict[int, tuple[object, dict[str, _Change]]]
 """The changed attributes of each object, by its id. The object is kept, so that no other one gets that id."""
 
+type _Stale = dict[int, tuple[object, dict[str, set[str | None]]]]
+"""Each stale object by its id, with the functions and inputs of the skipped parts whose changes it lacks."""
+
 
 class StoredChanges(TypedDict):
     """What a checkpoint holds of its part's changes. It names an object by its position among the part's inputs."""
@@ -46,8 +51,7 @@ class AttemptEffects:
     """What the parts of one attempt share."""
 
     changes: _Changes = field(default_factory=dict[int, tuple[object, dict[str, _Change]]])
-    stale: dict[int, object] = field(default_factory=dict[int, object])
-    """The stale objects, by their ids."""
+    stale: _Stale = field(default_factory=dict[int, tuple[object, dict[str, set[str | None]]]])
 
 
 class PartEffects:
@@ -90,18 +94,23 @@ class PartEffects:
             return StoredChanges(numbers=[], stale=None)
         return StoredChanges(numbers=numbers, stale=sorted(stale)) if numbers or stale else None
 
-    def restore(self, stored: StoredChanges) -> None:
+    def restore(self, stored: StoredChanges, function: str, inputs: str | None) -> None:
         """Repeats the changes of a skipped part. Its inputs must equal those of the attempt that has stored them."""
         owners = [owner for owner, _ in self._watched.values()]
         for position, name, value in stored["numbers"]:
             object.__setattr__(owners[position], name, value)
         self.record()
         stale = owners if stored["stale"] is None else [owners[position] for position in stored["stale"]]
-        self._stale.update((id(owner), owner) for owner in stale)
+        for owner in stale:
+            _, skipped = self._stale.setdefault(id(owner), (owner, {}))
+            skipped.setdefault(function, set()).add(inputs)
 
-    def stale_class(self) -> type | None:
-        """Returns the class of a stale object among the part's inputs, if there is one."""
-        return next((type(owner) for owner, _ in self._watched.values() if id(owner) in self._stale), None)
+    def stale_class(self, function: str, inputs: str | None) -> type | None:
+        """Returns the class of a stale object among the part's inputs, unless the part only continues its loop."""
+        for owner, skipped in (self._stale[key] for key in self._watched if key in self._stale):
+            if skipped.keys() != {function} or inputs in skipped[function]:
+                return type(owner)
+        return None
 
     def _snapshot(self, value: Any, depth: int = 0) -> Any:
         if depth == _DEPTH_MAX or id(value) in self._shared or type(value) not in _CONTAINERS:

@@ -462,8 +462,21 @@ def test_a_retry_runs_no_part_on_an_object_that_lacks_another_change():
     assert not any(b"secret" in value for value in attempts.cluster.engine.view.pairs.values())
 
 
-@pytest.mark.parametrize("way", [lambda save, upload: save("c", upload.send, "c"), lambda save, _: save(post, "c")])
-def test_it_runs_a_part_with_a_key_or_without_that_object(way):
+def test_it_does_not_repeat_a_call_that_only_such_a_change_tells_apart():
+    with pytest.raises(RunFailed, match="Upload.send would get its Upload without the changes"):
+        _ = uploading(lambda save, upload: save(upload.send, "b")).run.result
+    assert done == ["a", "b"]
+
+
+@pytest.mark.parametrize(
+    "way",
+    [
+        lambda save, upload: save(upload.send, "c"),
+        lambda save, upload: save("c", upload.send, "c"),
+        lambda save, _: save(post, "c"),
+    ],
+)
+def test_it_continues_the_loop_and_runs_a_part_with_a_key_or_without_that_object(way):
     assert uploading(way).results == [["a", "b"], "c"] and done == list("abc")
 
 
