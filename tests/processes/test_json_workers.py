@@ -6,6 +6,7 @@ import pytest
 
 from konik.sdk import Limit, SyncClient, task, workflow
 from tests.processes.http_calls import post
+from tests.processes.partitioned import PartitionedCluster
 from tests.processes.server_processes import Cluster
 
 pytestmark = pytest.mark.slow
@@ -24,7 +25,10 @@ def doubled(number: int) -> int:
 
 @pytest.mark.parametrize("partitions", [1, 2])
 def test_a_claim_waits_for_its_queue_and_its_limit_and_any_node_takes_the_report(tmp_path, partitions):
-    with Cluster(tmp_path, 3, partitions=partitions) as cluster, SyncClient(cluster.bootstrap().addresses) as client:
+    with (
+        PartitionedCluster(tmp_path, 3, partitions=partitions) as cluster,
+        SyncClient(cluster.bootstrap().addresses) as client,
+    ):
         one, other, _ = cluster.http.values()
         client.deploy(doubled)
         assert post(one, "/v1/tasks/doubel/claim", b"").status == 404

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from tests.integrations.export.exporters import Site
-from tests.processes.server_processes import Cluster
+from tests.processes.partitioned import PartitionedCluster
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with Cluster(tmp_path_factory.mktemp("konik"), size=1, partitions=2) as cluster:
+    with PartitionedCluster(tmp_path_factory.mktemp("konik"), size=1, partitions=2) as cluster:
         yield cluster.bootstrap().addresses[0]
 
 
