@@ -150,10 +150,11 @@ def _encode_plainly(spec):
 
 
 def _encode_without_zones(spec):
-    """Before language version 9, every argument needed its time zones."""
+    """Before language version 9, every argument needed its time zones, and none got marks."""
     for _, part in walk(spec, ""):
         if isinstance(part, VariableAssignment) and part.program:
-            part.program = part.program.replace('["encode with zones",', '["encode",', 1)
+            for tag in ("encode with zones", "encode with marks", "encode as final"):
+                part.program = part.program.replace(f'["{tag}",', '["encode",', 1)
 
 
 def _for(engine, request, fingerprint_suffix):

@@ -24,7 +24,12 @@ def _forms(base: type[Node]) -> dict[object, type[Form]]:
 EXPRESSIONS: Final = _forms(tree.Computation)
 TARGETS: Final = _forms(tree.Assignable)
 STATEMENTS: Final = _forms(tree.Statement)
-_ENCODINGS: Final = {"encode loosely": tree.EncodeLoosely, "encode with zones": tree.EncodeWithZones}
+_ENCODINGS: Final = {
+    "encode loosely": tree.EncodeLoosely,
+    "encode with zones": tree.EncodeWithZones,
+    "encode with marks": tree.EncodeWithMarks,
+    "encode as final": tree.EncodeAsFinal,
+}
 
 
 def parse_block(text: str) -> Block:
@@ -39,9 +44,10 @@ def parse_argument(text: str) -> tree.Encode:
 
 
 def comparable_argument(text: str) -> tree.Encode:
-    """Like `parse_argument`, to compare two versions. Before language 9, a plain `Encode` required time zones."""
+    """Like `parse_argument`, to compare two versions. Before language 9, a plain `Encode` stood for these variants."""
     code = parse_argument(text)
-    return tree.Encode(code.value, code.described) if isinstance(code, tree.EncodeWithZones) else code
+    is_variant = isinstance(code, tree.EncodeWithZones | tree.EncodeWithMarks)
+    return tree.Encode(code.value, code.described) if is_variant else code
 
 
 def parse_functions(module: Json) -> dict[str, tree.FunctionDefinition]:

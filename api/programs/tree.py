@@ -544,6 +544,14 @@ class EncodeWithZones(EncodeLoosely, tag="encode with zones"):
     """The same for a reader that takes each TIMESTAMP for an instant, such as a wait or a worker in Java."""
 
 
+class EncodeWithMarks(Encode, tag="encode with marks"):
+    """The same for the step that validates an arrived value. A record keeps the mark that another run has given it."""
+
+
+class EncodeAsFinal(EncodeWithMarks, tag="encode as final"):
+    """The same for Python code, which builds each record again. A mark keeps a hook from changing the record twice."""
+
+
 class FunctionDefinition(Form):
     """A function of the module. It is stored as a JSON object."""
 

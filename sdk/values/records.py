@@ -193,7 +193,7 @@ def _attrs(kind: Any) -> Record:
     hook = next(checked, None) or _hook(kind, "__attrs_post_init__", "__attrs_pre_init__") or _own_constructor(kind)
     return Record(
         _by_name(fields),
-        is_changeable=hook is None and kind.__setattr__ is object.__setattr__,
+        is_changeable=hook in (None, "__attrs_post_init__") and kind.__setattr__ is object.__setattr__,
         validator=hook,
         is_frozen=kind.__setattr__.__name__ == "_frozen_setattrs",
         has_eq=kind.__eq__ is not object.__eq__,

@@ -15,6 +15,7 @@ import decimal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime, time
+from enum import Enum, auto
 from typing import Final
 
 from msgspec import Struct
@@ -96,6 +97,14 @@ class LimitExceeded(Exception):
     """A program reached a limit. The program's own `try` statements do not see this exception."""
 
 
+class FinalMarks(Enum):
+    """What the codec does about a run's own mark on the records that it writes. See `codec/records.py`."""
+
+    DROP = auto()
+    KEEP = auto()
+    ADD = auto()
+
+
 class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
@@ -103,6 +112,7 @@ class Meter:
         "capacity",
         "checks_constraints",
         "decimal_context",
+        "final_marks",
         "fuel",
         "granted",
         "has_hashed_records",
@@ -145,6 +155,7 @@ class Meter:
         """Whether a commit has to look for them."""
         self.has_tags = False
         """Whether the codec has to look for tags in a document. Neither a result nor its fuel depends on this."""
+        self.final_marks = FinalMarks.DROP
         self.requires_classes = False
         """Whether the codec refuses to write a value whose class the receiver could not restore."""
         self.requires_zones = False

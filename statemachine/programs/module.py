@@ -17,7 +17,7 @@ from konik.statemachine.programs.documents import expect, expect_name, expect_na
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.linker.linking import Linking
 from konik.statemachine.programs.linker.statements import link_block
-from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.meter import FinalMarks, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Code, Definitions, Function, Runtime
 from konik.statemachine.programs.values.classes import ExceptionClass, RecordClass, link_classes
@@ -49,6 +49,10 @@ class Expression:
     """See `Meter.requires_classes`."""
     requires_zones: bool
     """See `Meter.requires_zones`."""
+    final_marks: FinalMarks
+
+
+_FINAL_MARKS: Final = {"encode with marks": FinalMarks.KEEP, "encode as final": FinalMarks.ADD}
 
 
 class Module:
@@ -57,7 +61,7 @@ class Module:
     def __init__(self, document: Any, active: int) -> None:
         stated, document = language.split(document, active)
         classes = link_classes(expect(dict, document, "the module").get("classes", {}), stated)
-        codec = Codec(classes, _call_default_factory)
+        codec = Codec(classes, _call_function)
         entries = expect(dict, document.get("functions", {}), "the functions")
         variables = expect(dict, document.get("variables", {}), "the variables")
         self.class_names = _class_names(document) if version.CLASS_ORIGINS.is_in(stated) else None
@@ -119,15 +123,18 @@ class Module:
         tags: tuple[str, ...] = ("encode", "encode loosely") if keeps_classes else ("encode",)
         if version.NAIVE_DATETIMES.is_in(self.definitions.language):
             tags += ("encode with zones",)
+        if version.FINAL_RECORDS.is_in(self.definitions.language):
+            tags += tuple(_FINAL_MARKS)
         if type(node) is not list or len(node) != 3 or node[0] not in tags:
             raise InvalidProgram('the program of an assignment must be ["encode", expression, type]')
         with linking.measured() as measure:
             code = linking.expression(node[1])
         declared = self.definitions.codec.link(node[2])
-        requires_classes = keeps_classes and node[0] == "encode"
+        requires_classes = keeps_classes and node[0] in ("encode", *_FINAL_MARKS)
+        marks = _FINAL_MARKS.get(node[0], FinalMarks.DROP)
         requires_zones = node[0] == "encode with zones"
         names = frozenset(linking.names)
-        return Expression(code, measure.frames, names, measure.cost, declared, requires_classes, requires_zones)
+        return Expression(code, measure.frames, names, measure.cost, declared, requires_classes, requires_zones, marks)
 
     def failure_classes(self, name: str, reported: Iterable[str]) -> tuple[str, ...]:
         """Returns the classes of a business error: the reported ones, and the module's for its name."""
@@ -143,9 +150,9 @@ class Module:
         return tuple(dict.fromkeys((*own, *named, *known))) if named else known
 
 
-def _call_default_factory(function_id: str, meter: Meter) -> Value:
+def _call_function(function_id: str, meter: Meter, *arguments: Value) -> Value:
     """The codec knows its session only as a meter."""
-    return cast(Runtime, meter).call(function_id, [], {})
+    return cast(Runtime, meter).call(function_id, list(arguments), {})
 
 
 def _declare(function_id: str, entry: Any) -> Function:

@@ -13,7 +13,7 @@ from konik.statemachine.programs import failures, variable_types
 from konik.statemachine.programs.codec.messages import plain_message
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised, Unsendable
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, LimitExceeded, Meter
+from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, FinalMarks, LimitExceeded, Meter
 from konik.statemachine.programs.module import Expression, Module, Program
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.operations.comparison import truth
@@ -110,7 +110,11 @@ class Session:
     def reread(self, expression: Expression, value: VariableValue) -> VariableValue:
         """Decodes a value with the expression's type, and encodes it again. Raises ProgramFailed."""
         declared, runtime = expression.type, self._runtime
-        return self._guarded(lambda _: declared.encode(declared.decode(value, runtime), runtime), 0)
+        runtime.final_marks = expression.final_marks
+        try:
+            return self._guarded(lambda _: declared.encode(declared.decode(value, runtime), runtime), 0)
+        finally:
+            runtime.final_marks = FinalMarks.DROP
 
     def call[T](self, function: Callable[..., T], *arguments: object) -> T:
         """Calls a function that uses the codec with this session's meter. Raises ProgramFailed."""
@@ -300,6 +304,7 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     value = expression.code(frame)
     runtime.requires_classes = expression.requires_classes
     runtime.requires_zones = expression.requires_zones
+    runtime.final_marks = expression.final_marks
     try:
         return expression.type.encode(value, runtime)
     except Raised as cause:
@@ -309,6 +314,7 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     finally:
         runtime.requires_classes = False
         runtime.requires_zones = False
+        runtime.final_marks = FinalMarks.DROP
 
 
 def heap_limit() -> LimitExceeded:

@@ -657,6 +657,8 @@ TIME_SHORTHANDS: Final = Change(9)
 """In this language version, time formats have the directives that stand for several others, such as `%X`."""
 PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
+FINAL_RECORDS: Final = Change(9)
+"""In this language version, a run marks the records that it sends to Python code, so no hook changes them twice."""
 FURTHER_TIME_FORMATS: Final = Change(9)
 """In this language version, `strptime` reads any text, weeks and `%Z`, and `strftime` has `%l` and its like."""
 JSON_ERROR_DETAILS: Final = Change(9)

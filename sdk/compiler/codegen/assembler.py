@@ -12,7 +12,7 @@ from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks.sent_values import needs_classes, needs_zones
-from konik.sdk.compiler.codegen import decimals, graph
+from konik.sdk.compiler.codegen import decimals, final_marks, graph
 from konik.sdk.compiler.source import parameter_at
 from konik.sdk.compiler.translation import environment, secret_constants, zones
 from konik.sdk.compiler.translation.module import unique
@@ -145,6 +145,8 @@ class Assembler:
     def _encoding(self, node: Node, argument: ir.Argument) -> tree.Encode:
         if needs_zones(node, argument, self._to) and self._has_part(argument.type, "datetime"):
             return tree.EncodeWithZones(argument.code, argument.type)
+        if (marking := final_marks.encoding(node, argument, self._to)) is not None:
+            return marking(argument.code, argument.type)
         is_loose = not needs_classes(node, argument, self._to) and self._has_part(argument.type, "any")
         return (tree.EncodeLoosely if is_loose else tree.Encode)(argument.code, argument.type)
 

@@ -19,6 +19,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
+from konik.api.programs.special_methods import CONSTRUCTOR_HOOKS
 from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
@@ -49,10 +50,10 @@ _ARRAYS: Final[dict[str, type[List | Tuple | Set | FrozenSet]]] = {
 class Codec:
     """The types of one module. Linking takes time in proportion to the JSON, and raises InvalidProgram.
 
-    `call` runs a function of the module that has no parameters, given its id. Default factories are such functions.
+    `call` runs a function of the module, given its id, the meter and the arguments: a default factory or a hook.
     """
 
-    def __init__(self, classes: Classes, call: Callable[[str, Meter], Value] | None = None) -> None:
+    def __init__(self, classes: Classes, call: Callable[..., Value] | None = None) -> None:
         self.classes = classes
         self._call = call
         self._any = AnyType(classes)
@@ -67,6 +68,8 @@ class Codec:
         self._any.classes = {**self._records, **self._enums}
         for record in self._records.values():
             self._add_fields(record.format)
+            if record.format.hook in record.cls.methods and call is not None:
+                record.format.run_hook = partial(call, record.cls.methods[record.format.hook])
             record.description = ["record", record.cls.id]
         self.shapes = ModuleShapes(self, self)
         self._foreign_shapes: dict[str, ModuleShapes] = {}
@@ -193,6 +196,7 @@ def _format(cls: RecordClass) -> RecordFormat:
     tag = expect(dict, entry.get("tag", {}), f"the tag of class {cls.id}")
     if len(tag) > 1 or option(entry, "root") and len(cls.fields) != 1:
         raise InvalidProgram(f"class {cls.id} has more than one tag, or is a root model without exactly one field")
+    has_hook = cls.library not in ("pydantic", "namedtuple") and entry.get("validator") in CONSTRUCTOR_HOOKS
     return RecordFormat(
         cls,
         struct=expect_name(entry["struct"], "the name of a StructDef") if "struct" in entry else None,
@@ -202,6 +206,7 @@ def _format(cls: RecordClass) -> RecordFormat:
         keeps_extra=option(entry, "keeps_extra"),
         is_strict=option(entry, "strict"),
         has_validator="validator" in entry,
+        hook=entry["validator"] if has_hook else "",
         has_dump_hook=option(entry, "dump_hook"),
     )
 

@@ -6,7 +6,7 @@ from typing import Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
-from konik.statemachine.programs.codec.messages import Document, StructDocument, compact, parse
+from konik.statemachine.programs.codec.messages import Document, StructDocument, as_received, compact, parse
 from konik.statemachine.programs.codec.tags import Tagged, Tags, as_unset, is_unset, join
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
@@ -20,9 +20,10 @@ from konik.statemachine.programs.codec.wire_type import (
     Tolerance,
     WireType,
     all_fit,
+    attempt,
 )
 from konik.statemachine.programs.errors import Raised, Unsendable, type_error, unsupported, value_error
-from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.meter import FinalMarks, Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.classes import PLAIN, RecordClass
 from konik.statemachine.programs.values.kinds import Record
@@ -32,6 +33,9 @@ CLASS_KEY: Final = "$class"
 
 FINAL_KEY: Final = "$final"
 """Tells a worker that the class's constructor must not change the fields again. It is passed on like an unknown key."""
+
+_MARK_OF_RUN: Final = "run"
+"""The value of `FINAL_KEY` if a run has added it. Unlike a worker's `true`, it is passed on only to Python code."""
 
 NO_DEFAULT: Final = Ellipsis
 
@@ -69,12 +73,16 @@ class RecordFormat:
     keeps_extra: bool
     is_strict: bool
     has_validator: bool
+    hook: str
+    """The name of the class's method among `CONSTRUCTOR_HOOKS`, or an empty string."""
     has_dump_hook: bool
     """Whether pydantic's `model_dump` does more than copy the fields."""
     fields: dict[str, WireField] = field(default_factory=dict)
     """By key. It is filled once all classes are known."""
     aliases: dict[str, list[list[str | int]]] = field(default_factory=dict)
     """By key: the paths at which pydantic looks for the field, in order."""
+    run_hook: Callable[[Meter, Record], Value] | None = None
+    """Calls `hook`, if the module has its code."""
 
 
 class RecordType(WireType):
@@ -252,12 +260,36 @@ class RecordType(WireType):
         meter.enter()
         if value.cls is self.cls:
             document = self._dump_fields(value, meter, dialect)
+            if self.format.hook and version.FINAL_RECORDS.is_in(meter.language):
+                self._update_mark(document, meter, dialect)
         else:
             tag = self._tags[value.cls.id]
             document = self.subclasses[tag].dump(value, meter, dialect)
             document = {CLASS_KEY: tag, **document} if type(document) is dict else document
         meter.leave()
         return document
+
+    def _update_mark(self, document: Document, meter: Meter, dialect: Dialect) -> None:
+        """A struct has no place for the mark, so it is refused if it would need one."""
+        is_struct = type(document) is StructDocument
+        if meter.final_marks is FinalMarks.DROP and not is_struct and document.get(FINAL_KEY) == _MARK_OF_RUN:
+            del document[FINAL_KEY]
+        if meter.final_marks is not FinalMarks.ADD:
+            return
+        if not is_struct:
+            document.setdefault(FINAL_KEY, _MARK_OF_RUN)
+        elif attempt(meter, self._would_change, document, meter, dialect) is True:
+            problem = f"{self.format.hook} of {self.name} would change the value again on arrival"
+            raise Unsendable(type_error(f"{problem}; use a dataclass"))
+
+    def _would_change(self, document: StructDocument, meter: Meter, dialect: Dialect) -> bool:
+        """Builds the record again as its receiver would. If the hook raises, the receiver reports that."""
+        if self.format.run_hook is None:
+            return False
+        copy = self.read_whole(as_received(document), meter, dialect)
+        before = self._dump_fields(copy, meter, dialect)
+        self.format.run_hook(meter, copy)
+        return bool(self._dump_fields(copy, meter, dialect) != before)
 
     def _dump_fields(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
         format, inner = self.format, self.inner_dialect(dialect)

@@ -24,7 +24,7 @@ from konik.statemachine.programs.codec.messages import (
 )
 from konik.statemachine.programs.codec.tags import Tagged, bare, is_unset
 from konik.statemachine.programs.errors import Raised, Unsendable, type_error, value_error
-from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.meter import FinalMarks, Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.kinds import Opaque, plain
 from konik.statemachine.programs.values.packed import (
@@ -133,7 +133,8 @@ class WireType(ABC):
 
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         """Returns the VariableValue. None is NULL in every type. Raises TypeError or ValueError in the program."""
-        if isinstance(value, Packable) and (packed := self.source_of(value, VARIABLE)) is not None:
+        may_copy = isinstance(value, Packable) and meter.final_marks is not FinalMarks.ADD
+        if may_copy and (packed := self.source_of(value, VARIABLE)) is not None:
             text, unset, tags = lines_of(packed.text)
             meter.spend(30 + (len(text) + len(tags)) // COPIED_PER_UNIT)
             message = of_json_arr(text) if text[0] == "[" else of_json_obj(text)
@@ -159,7 +160,7 @@ class WireType(ABC):
 
     def packed_document(self, value: Packable, meter: Meter, dialect: Dialect) -> Document:
         """Returns the document of `source_of`, or None."""
-        if (packed := self.source_of(value, dialect)) is None:
+        if meter.final_marks is FinalMarks.ADD or (packed := self.source_of(value, dialect)) is None:
             return None
         meter.spend(10 + len(packed.text) // JSON_PER_UNIT)
         return packed.document

@@ -44,8 +44,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         fields[name] = None if field.default is MISSING else to.code(Known(field.default), node)
     if shape_of(kind, Dialect.JSON).problem() is not None:
         to.module.unsendable_classes.add(kind)
-    # A worker calls the constructor again for a record that it receives. The mark makes it keep these fields.
-    instance = to.save(Computed(tree.Restore(to.class_id(kind, node), fields, True), kind))
+    instance = to.save(Computed(tree.Restore(to.class_id(kind, node), fields, False), kind))
     given = Arguments([instance, *arguments.positional], arguments.keywords)
     inline(source_at(initializer, node, to), given, node, to)
     return Computed(to.code(instance, node), kind)

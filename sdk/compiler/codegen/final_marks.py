@@ -1,0 +1,40 @@
+"""Finds the arguments whose records need the mark `$final`, because a hook would change them again on arrival."""
+
+from typing import Any
+
+from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree
+from konik.api.programs.special_methods import CONSTRUCTOR_HOOKS
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.checks.sent_values import needs_classes
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.language.validation import AutomaticValidation
+from konik.sdk.values.type_json import ModuleTypes
+from konik.sdk.values.type_tree import Described
+
+
+def encoding(node: Node, argument: ir.Argument, to: Translator) -> type[tree.EncodeWithMarks] | None:
+    """Returns None if the argument needs no marks, or its reader may not know them."""
+    changing = {id for id, entry in to.module.classes.items() if _has_changing_hook(entry, to)}
+    if not changing or not needs_classes(node, argument, to) or _is_for_person(node, argument):
+        return None
+    types = ModuleTypes(to.module.classes)
+    if changing.isdisjoint(Described.within(types.parse(argument.type), types.classes).classes):
+        return None
+    # The hook may not have seen a value from outside yet, and a new mark would undo what it does.
+    is_arrival = isinstance(to.definitions.tasks.get(node.task.task_def_id.name), AutomaticValidation)
+    return tree.EncodeWithMarks if is_arrival else tree.EncodeAsFinal
+
+
+def _has_changing_hook(entry: dict[str, Any], to: Translator) -> bool:
+    """A hook whose code the module lacks may change anything."""
+    if entry.get("validator") not in CONSTRUCTOR_HOOKS or entry["library"] in ("pydantic", "namedtuple"):
+        return False
+    hook = to.module.functions.get(entry.get("methods", {}).get(entry["validator"]))
+    return hook is None or effects.may_mutate(hook.body, to.module.functions)
+
+
+def _is_for_person(node: Node, argument: ir.Argument) -> bool:
+    """The other arguments of a form are those of its reminders."""
+    reminded = (variable for action in node.user_task.actions for variable in action.task.task.variables)
+    return node.HasField("user_task") and all(variable is not argument.field for variable in reminded)
