@@ -54,7 +54,15 @@ from konik.sdk.compiler.translation.masking import holds_mask
 from konik.sdk.compiler.translation.module import Module, content_type
 from konik.sdk.compiler.translation.omissions import Omissions, further_refusals
 from konik.sdk.compiler.translation.operands import Known
-from konik.sdk.compiler.translation.translator import IMPORT_IT, Activation, Context, Crash, NeedsVariable, Translator
+from konik.sdk.compiler.translation.translator import (
+    IMPORT_IT,
+    Activation,
+    Context,
+    Crash,
+    NeedsSpecialMethods,
+    NeedsVariable,
+    Translator,
+)
 from konik.sdk.compiler.types import is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
@@ -167,10 +175,11 @@ def compile_source(
     searchable: Sequence[str] | None = None,
     omissions: Omissions | None = None,
     debug_logs: bool = False,
+    traced: Sequence[type] = (),
 ) -> Compiled:
     """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
     omissions = Omissions() if omissions is None else omissions
-    to = _translate(name, source, deadline, omissions, debug_logs)
+    to = _translate(name, source, deadline, omissions, debug_logs, traced)
     inputs = to.inputs
     module_changes.refuse(to)
     unread_values.remove(to)  # Before any digest is computed.
@@ -189,7 +198,10 @@ def compile_source(
 
     to.masking.solve(to.threads, to.module, fails_masked, masked_errors)
     masks.check((value for each in (source, *to.definitions.sources) for _, value in constants_read(each)), to)
-    unsupported_operations.check(to)
+    try:
+        unsupported_operations.check(to)
+    except NeedsSpecialMethods as needed:
+        return compile_source(name, source, deadline, searchable, omissions, debug_logs, [*traced, needed.kind])
     sent_values.check(to)
     own_constructors.check_sent(to)
     untyped_results.check(to)
@@ -248,13 +260,18 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
 
 
 def _translate(
-    name: str, source: Source, deadline: timedelta | None, omissions: Omissions, debug_logs: bool
+    name: str,
+    source: Source,
+    deadline: timedelta | None,
+    omissions: Omissions,
+    debug_logs: bool,
+    traced: Sequence[type],
 ) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
     The assumptions are that branches share no objects, that each exception class has a name of its own, that
     none of `ADDED_SUBCLASSES` is used, that a method call knows all plain classes that its object can have, and that
-    a name stands for the same function in every run.
+    a name stands for the same function in every run. `traced` is that of `Module`.
     """
     function_variables = set[tuple[object, str]]()
 
@@ -264,7 +281,7 @@ def _translate(
         added: Set[type] = frozenset(),
         built: Iterable[type] = (),
     ) -> Translator:
-        module = Module(qualified, added, built, function_variables)
+        module = Module(qualified, added, built, function_variables, traced)
         try:
             to = _translate_once(name, source, deadline, omissions, module, is_shared, debug_logs)
         except NeedsVariable as needed:

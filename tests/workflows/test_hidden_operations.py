@@ -94,19 +94,8 @@ def flow_of(body):
         ("it = member()\nit.flags.linked = True", "__setattr__ of Flags"),
         ("link(member())", "__setattr__ of Flags"),
         ("link_all(members())", "__setattr__ of Flags"),
-        ("it = [counts()]\nit = {'a': sum(it, Counts(0, 0))}", "__add__ .*of Counts"),
-        ("it = [counts()]\nit = sum(it)", "__add__ .*of Counts"),
-        ("it = [1]\nit = table()\nreturn it[text] + it[text]", "__add__ .*of Counts"),
-        ("it = 1\nit = counts()\nreturn it + it", "__add__ .*of Counts"),
-        ("it = [counts()]\nit = [text]\nreturn counts() + counts()", "__add__ .*of Counts"),
-        ("it = [counts()]\nit = [sum(it, Counts(0, 0)).new]", "__add__ .*of Counts"),
+        ("it = [1]\nit = table()\nreturn it[text] < it[text]", "__lt__ of Counts"),
         ("it = 1\nit = table()\nreturn sum(it.values())", "__add__ .*of Counts"),
-        ("total(table())", "__add__ .*of Counts"),
-        ("operator.add(counts(), counts())", "__add__ .*of Counts"),
-        ("reduce(operator.add, table().values())", "__add__ .*of Counts"),
-        ("reduce(lambda a, b: a + b, [counts(), counts()])", "__add__ .*of Counts"),
-        ("sum(hide([]), start=counts())", "__add__ .*of Counts"),
-        ("len(Short(len(text)))", "__len__ of Short"),
     ],
 )
 def test_it_is_refused(body, problem):
@@ -130,6 +119,27 @@ def test_it_is_refused(body, problem):
     ],
 )
 def test_its_neighbour_gives_the_result_of_python(body):
+    same_as_python(flow_of(body), "2027")
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "it = [counts()]\nit = {'a': sum(it, Counts(0, 0))}\nreturn str(it)",
+        "it = [counts()]\nit = sum(it)\nreturn str(it)",
+        "it = [1]\nit = table()\nreturn str(it['a'] + it['a'])",
+        "it = 1\nit = counts()\nreturn str(it + it)",
+        "it = [counts()]\nit = [text]\nreturn str(counts() + counts())",
+        "it = [counts()]\nit = [sum(it, Counts(0, 0)).new]\nreturn str(it)",
+        "return str(total(table()))",
+        "return str(operator.add(counts(), counts()))",
+        "return str(reduce(operator.add, table().values()))",
+        "return str(reduce(lambda a, b: a + b, [counts(), counts()]))",
+        "return str(sum(hide([]), start=counts()))",
+        "return str(len(Short(len(text))))",
+    ],
+)
+def test_the_operator_of_a_class_runs_wherever_the_deploy_can_trace_the_class(body):
     same_as_python(flow_of(body), "2027")
 
 

@@ -231,6 +231,19 @@ def test_a_plain_class_gives_pythons_result(body, expected):
     assert same_as_python(flow_of(body), 3) == expected
 
 
+@pytest.mark.parametrize(
+    "body",
+    [
+        "return len(new_bag())",
+        "return len(Bag().itself())",
+        "bags = []; bags.append(Bag()); return [len(bag) for bag in bags]",
+        "bags = {}; bags[n] = Bag(); return bool(bags[n])",
+    ],
+)
+def test_a_special_method_follows_an_instance_through_helpers_and_collections(body):
+    same_as_python(flow_of(body), 3)
+
+
 def test_a_plain_class_needs_language_9():
     table = {"Job": {"name": "Job", "kind": "record", "library": "plain", "fields": []}}
     assert list(link_classes(table, 9)) == ["Job"]
@@ -262,10 +275,6 @@ def test_a_run_that_holds_an_instance_can_be_read_while_it_waits():
         ("return repr(Named())", "define __repr__"),
         ("return f'{Named()!r}'", "define __repr__"),
         ("return str([Named()])", "define __repr__"),
-        ("return len(new_bag())", "cannot call the .*__len__"),
-        ("return len(Bag().itself())", "cannot call the .*__len__"),
-        ("bags = []; bags.append(Bag()); return [len(bag) for bag in bags]", "cannot call the .*__len__"),
-        ("bags = {}; bags[n] = Bag(); return bool(bags[n])", "cannot call the __len__"),
         ("return Bag() in [Bag()]", "cannot call the __eq__"),
         ("Named(n)", "takes no arguments"),
         ("Job()", "abstract methods"),

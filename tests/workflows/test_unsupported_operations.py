@@ -23,6 +23,7 @@ from konik.sdk import task, workflow
 class Money:
     cents: int
     def __add__(self, other): return self
+    def __lt__(self, other): return True
 
 class Germany(dict):
     def __contains__(self, day): return super().__contains__(day)
@@ -91,7 +92,7 @@ def outcome(body):
         "text.encode('utf-16')",
         "b'%d' % n",
         "f'{n:n}'",
-        "Money(n) + Money(n)",
+        "Money(n) < Money(n)",
         "raise OSError(2, text)",
     ],
 )

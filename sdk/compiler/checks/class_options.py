@@ -180,7 +180,7 @@ OPERATORS = _special("""
     add sub mul truediv floordiv mod pow neg pos abs invert and or xor radd rsub rmul rtruediv iadd isub imul
     int float index round copy deepcopy
 """)
-"""Programs do not call these. An operation that needs one fails the run with a message that names it."""
+"""The evaluator calls none of these. Unless the compiler has made the call explicit, the run fails and names it."""
 
 FURTHER_OPERATORS = _special("""
     rfloordiv rmod rpow rand ror rxor lshift rshift rlshift rrshift divmod rdivmod itruediv ifloordiv imod ipow iand ior

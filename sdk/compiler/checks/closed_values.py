@@ -11,7 +11,7 @@ from konik.api.programs.special_methods import UNRELATED_TO_ITEMS
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks.bindings import BoundValues
 from konik.sdk.compiler.checks.class_options import OPERATORS
-from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.translator import NeedsSpecialMethods, Translator
 from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, class_of, element_of
 from konik.sdk.errors import TaskSignatureError
@@ -25,6 +25,7 @@ _ITEMS = _ANY - UNRELATED_TO_ITEMS
 """A named tuple that has one of these gets no items and no iteration. For other classes, `_ANY` applies there too."""
 _ASSIGNMENT = frozenset({"__setattr__"})
 _DEEP = Operation.TEXT | Operation.HASH | Operation.DUMP
+_INSTEAD = "Call a named method, or annotate the variable if it has no annotation"
 _NONE = frozenset[str]()
 _ORDER, _EQUALITY = frozenset({"__lt__", "__le__", "__gt__", "__ge__"}), frozenset({"__eq__", "__ne__"})
 _TRUTH = frozenset({"__bool__", "__len__"})
@@ -41,6 +42,7 @@ _OF_AGGREGATES = {"sum": _ANY, "sorted": _ORDER, "min": _ORDER, "max": _ORDER}
 class ClosedValues:
     def __init__(self, values: BoundValues, to: Translator) -> None:
         self._values, self._module = values, to.module
+        self._fallbacks = to.fallbacks
         types = [field.type for record in values.types.classes.values() for field in record.fields]
         for annotation in filter(None, to.arrivals):
             with suppress(TaskSignatureError):
@@ -58,13 +60,17 @@ class ClosedValues:
             needed = _ANY if methods is _ITEMS and not issubclass(kind, tuple) else methods
             if self._is_opaque(kind):
                 yield _only_passed_on(kind)
+            elif id(node) in self._fallbacks:
+                continue
             elif lacking := sorted(needed.intersection(self._entry(kind).get("unsupported", ()))):
-                advice = "Assign the field in a @task" if methods is _ASSIGNMENT else "Call a named method"
+                if methods in (_ANY, _ITEMS, _TRUTH) and kind not in self._module.traced:
+                    raise NeedsSpecialMethods(kind)
+                advice = "Assign the field in a @task" if methods is _ASSIGNMENT else _INSTEAD
                 yield f"a run cannot call the {' or '.join(lacking)} of {self._entry(kind)['name']}. {advice}"
         if isinstance(node, tree.MethodCall) and node.name in ("model_dump", "model_dump_json"):
             if node.name == "model_dump_json" or node.keywords.get("mode") == "json":
-                id = self._module.class_ids.get(class_of(self._values.type_of(node.receiver)), "")
-                record = self._values.types.classes.get(id)
+                class_id = self._module.class_ids.get(class_of(self._values.type_of(node.receiver)), "")
+                record = self._values.types.classes.get(class_id)
                 for name in _opaque_names([each.type for each in record.fields] if record else []):
                     yield f"a run cannot write the {name} in this model as JSON. Pass the model to a @task"
 

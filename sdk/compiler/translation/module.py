@@ -6,7 +6,7 @@ import inspect
 import json
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator, Sequence
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
@@ -61,6 +61,7 @@ class Module:
         added: Iterable[type] = (),
         built: Iterable[type] = (),
         function_variables: Container[tuple[object, str]] = (),
+        traced: Collection[type] = (),
     ) -> None:
         self.added = added
         """Those of `ADDED_SUBCLASSES` that the workflow uses."""
@@ -96,6 +97,10 @@ class Module:
         """The classes of the table that no record library has made."""
         self.built_classes = dict.fromkeys(built)
         """The plain classes that the workflow builds, in a stable order. The others need no members."""
+        self.traced = traced
+        """The classes that an earlier translation has traced to an operation on a value of unknown type."""
+        self.special_methods = {kind: {name for name, _ in own_members(kind)} for kind in traced}
+        """For each class, the special methods for which an operation tests a value of unknown type."""
         self.candidates: dict[type, list[type]] = {}
         """For a plain class, the built classes that the first call of a method on it has reckoned with."""
         self.attribute_hints: dict[tuple[type, str], Annotation] = {}

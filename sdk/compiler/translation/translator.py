@@ -97,6 +97,13 @@ class NeedsVariable(Exception):
         """The function that has the name, and the name."""
 
 
+class NeedsSpecialMethods(Exception):
+    """A check has traced an instance of the class to an operation whose operand had no type in the translation."""
+
+    def __init__(self, kind: type) -> None:
+        self.kind = kind
+
+
 class Crash(Exception):
     """An unexpected exception, which is its cause, has interrupted the translation of a statement.
 
@@ -265,6 +272,10 @@ class Translator:
     """Each expression with its type, by its `id`."""
     sites: dict[int, tuple[Expression, Annotation, Refuse]] = field(default_factory=dict)
     """Each expression outside `reveal` with its type and its line, by its `id`."""
+    fallbacks: dict[int, tree.Node] = field(default_factory=dict)
+    """The operations that a run gets to only if no special method applies, by their `id`."""
+    item_owners: dict[int, tuple[tree.Item, Computed]] = field(default_factory=dict)
+    """Each item that is a target with its container, by its `id`."""
     name: str = ""
     """The workflow's."""
     steps: int = 0

@@ -180,6 +180,7 @@ class _Levels:
         self._variables = variables
         self._assignments: Sequence[Flow] = ()
         self._depth = 0
+        self._is_reading_results = False
         self._unassigned = dict(variables)
         """What a variable has got as a parameter or by a mutation, except for its `_additions`."""
         self._additions = defaultdict[ir.Variable, dict[int, _Addition]](dict)
@@ -378,6 +379,15 @@ class _Levels:
     def _inside(self, id: str, given: Mapping[str, tree.Expression]) -> _Levels:
         return self._workflow.inside(id, frozenset(name for name, code in given.items() if self.of(code)))
 
+    def of_results(self, results: walker.Code) -> Level:
+        """The level of a function's results. A method may call itself by its name, which adds no further result."""
+        if self._is_reading_results:
+            return Level.PLAIN
+        self._is_reading_results = True
+        level = self.of(results)
+        self._is_reading_results = False
+        return level
+
     def of(self, code: walker.Code) -> Level:
         match code:
             case ir.Revealed() | tree.IsInstance() | tree.BuiltInCall("type") | tree.Attribute(_, "__class__"):
@@ -494,6 +504,6 @@ class _Levels:
             found.append(self._of_operation(call))  # It may be a built-in method with the same name.
         for id, given in self._masking.bound_calls(call):
             returns = walker.find(self._workflow.to.module.functions[id].body, tree.Return)
-            found.append(self._inside(id, given).of([each.value for each in returns]))
+            found.append(self._inside(id, given).of_results([each.value for each in returns]))
             found.append(Level.SECRET if self._masking.result_of(id) in self._masking.declared else Level.PLAIN)
         return max(found)

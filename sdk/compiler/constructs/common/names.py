@@ -14,7 +14,7 @@ from typing import Any, Final, get_args, get_origin, get_type_hints
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
-from konik.sdk.compiler.constructs.common import filled_collections, stored_functions, tables
+from konik.sdk.compiler.constructs.common import filled_collections, special_methods, stored_functions, tables
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS, READS_ENVIRONMENT
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation import secret_constants
@@ -57,7 +57,7 @@ def _(node: ast.Name, to: Translator) -> Operand:
         with to.inspecting(node, "Install the module, or use it in a @task"):
             value = imported(outside[node.id])
         secret_constants.check_name(node.id, value, node, to)
-        return Known(value)
+        return special_methods.not_implemented(to) if value is NotImplemented else Known(value)
     if node.id in scope.expired:
         raise to.refuse(node, scope.expired[node.id])
     found = scope.names.get(node.id)
@@ -194,6 +194,8 @@ def _(node: ast.Subscript, to: Translator) -> Operand:
     if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
         refuse_metaclass(owner.value, "__getitem__", node, to)
         return Computed(tree.Item(tree.ClassObject(to.class_id(owner.value, node)), to.code(index, node)), owner.value)
+    if (own := special_methods.item(owner, index, node, to)) is not None:
+        return own
     owner, is_slice = tables.as_value(owner, node, to), isinstance(node.slice, ast.Slice)
     kind = type_of(owner) if is_slice else item_of(type_of(owner), index.value if isinstance(index, Known) else None)
     container, key = to.code(owner, node.value), to.code(index, node.slice)
@@ -268,7 +270,9 @@ def part_target(
         to.mutate(owner.code, [key, given], node)
         if not isinstance(getattr(node, "slice", None), ast.Slice):
             to.use(Operation.HASH, node, type_of(index))
-        return tree.Item(owner.code, key)
+        item = tree.Item(owner.code, key)
+        to.item_owners[id(item)] = item, owner
+        return item
     assert isinstance(node, ast.Attribute)
     if _is_initialized(node, to):
         to.mutate(owner.code, given, node)

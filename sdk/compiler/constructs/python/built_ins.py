@@ -12,13 +12,20 @@ from uuid import UUID
 
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.constructs.common import filled_collections, functions, stored_functions, tables
-from konik.sdk.compiler.constructs.common.arguments import keywords_of
+from konik.sdk.compiler.constructs.common import (
+    filled_collections,
+    functions,
+    special_methods,
+    stored_functions,
+    tables,
+)
+from konik.sdk.compiler.constructs.common.arguments import Arguments, keywords_of
 from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.constructs.common.refusals import NEEDS_ZONE
 from konik.sdk.compiler.constructs.python import comprehensions, iterator_tools
 from konik.sdk.compiler.constructs.python.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
+from konik.sdk.compiler.library import special_results
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import NONE, Computed, Operand, Scope, is_none, maker_of, type_of
@@ -67,6 +74,8 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     if name == "datetime.datetime.now" and not (node.args or keywords):
         raise to.refuse(node, f"datetime.now() {NEEDS_ZONE}")
     _, operands, positional, named = _arguments(name, node, [], to)
+    if (own := _with_special_method(name, operands, node, to)) is not None:
+        return own
     if name == "random.shuffle" and positional:
         to.mutate(positional[0], None, node)
     if name == zones.FUNCTION and operands and isinstance(key := [*positional, *named.values()][0], str):
@@ -75,6 +84,28 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
     make = maker_of(operands, lambda given: function(*given)) if is_plain else None
     return Computed(call, _result_type(name, function, operands, node), make)
+
+
+def _with_special_method(name: str, operands: list[Operand], node: ast.Call, to: Translator) -> Operand | None:
+    """Translates `len`, `bool` or `sum` for a class of the user's that defines what it does."""
+    if any(isinstance(argument, ast.Starred) for argument in node.args):
+        return None
+    match name, operands:
+        case "len", [value]:
+            return special_methods.length(value, node, to)
+        case "bool", [value] if special_methods.has_own_truth(value, to):
+            return special_methods.condition(value, node, to)
+        case "sum", [items, *start] if node.args:
+            types = [element_of(type_of(items)), *map(type_of, start)]
+            if not special_methods.expect(types, special_methods.ADDITION, to):
+                return None
+            # The function tests for the classes that are known when it is translated, so each sum needs its own.
+            to.module.function_ids.pop((special_results.total,), None)
+            untyped: list[Operand] = [Computed(to.code(operand, node)) for operand in operands]
+            total = functions.call_function(special_results.total, Arguments(untyped, {}), node, to)
+            return Computed(to.code(total, node))
+        case _:
+            return None
 
 
 def _require_zone(key: str, node: ast.Call, to: Translator) -> None:
@@ -231,6 +262,7 @@ def _arguments(
     if name.startswith(iterator_tools.PREFIX):
         arities = iterator_tools.callbacks(name, node, keywords, to)
 
+    iterated = _iterated_arguments(name, node)
     takes_functions = _can_add_functions(name, node, to) or any(functions_in(type_of(owner)) for owner in before)
 
     def translate(argument: ast.expr) -> Operand:
@@ -238,7 +270,8 @@ def _arguments(
             return _callback(argument, arities[argument], to)
         if not isinstance(argument, ast.GeneratorExp) or name in _STAYS_LAZY:
             as_value = tables.storable if takes_functions else tables.as_value
-            return as_value(comprehensions.expression_or_generator(argument, to), argument, to)
+            found = as_value(comprehensions.expression_or_generator(argument, to), argument, to)
+            return special_methods.iterable(found, argument, to) if argument in iterated else found
         if name in _STOPS_AT:
             return comprehensions.searched(argument, _STOPS_AT[name], to)
         return comprehensions.collect(argument, "generator", to, is_exhausted=True)
@@ -255,6 +288,16 @@ def _arguments(
         tree.Star(code) if isinstance(each, ast.Starred) else code for each, code in zip(node.args, given, strict=False)
     ]
     return codes[: len(before)], found[len(before) :], positional, dict(zip(keywords, given[len(nodes) :], strict=True))
+
+
+_ITERATES_FIRST = frozenset("all any enumerate frozenset iter list set sorted sum tuple".split())
+
+
+def _iterated_arguments(name: str, node: ast.Call) -> list[ast.expr]:
+    """The arguments for which the function calls `__iter__`."""
+    if name in _ITERATES_FIRST or (name in ("min", "max") and len(node.args) == 1):
+        return node.args[:1]
+    return node.args if name == "zip" else node.args[1:] if name in ("map", "filter") else []
 
 
 def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:

@@ -26,6 +26,7 @@ from konik.sdk.compiler.constructs.common import (
     forwarded_arguments,
     functions,
     names,
+    special_methods,
     stand_ins,
     stored_functions,
     tables,
@@ -215,6 +216,9 @@ def _call_operand(called: Operand, node: ast.Call, to: Translator) -> Operand:
         return _call(called.value, node, to)
     if functions_of(called.type):
         return tables.call(called, node, lambda each: _call(each, node, to), to)
+    if special_methods.has_method(called.type, "__call__", to):
+        method = ast.Attribute(stand_ins.stand_in(called, node.func), "__call__", ast.Load())
+        return _call_instead(bound_calls.calling(method, node), node, to)
     advice = "Choose it with `if`, or take it from a dict of functions: `HANDLERS[kind](…)`"
     raise to.refuse(node.func, f"the function that is called must be known at compile time. {advice}")
 

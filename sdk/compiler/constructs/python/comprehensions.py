@@ -16,6 +16,7 @@ from konik.api.programs import tree, walker
 from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir, stored_generators
 from konik.sdk.compiler.constructs.asyncio import awaitables
+from konik.sdk.compiler.constructs.common import special_methods
 from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
 from konik.sdk.compiler.constructs.python import iterator_tools
 from konik.sdk.compiler.constructs.steps import concurrency
@@ -115,11 +116,13 @@ def _translate(node: concurrency.Comprehension, to: Translator) -> _Parts:
                 raise to.refuse(node, "`async for` is not supported. Return a list from a @task, and use `for`")
             with to.collecting() as steps:
                 iterable = expression_or_generator(each.iter, to) if index else first
+            iterable = special_methods.iterable(iterable, each.iter, to)
             code = iterable_code(iterable, each.iter, to)
             clauses.append(_Clause(steps, code, loop_target(each.target, iterable, code, to), []))
             for condition in each.ifs:
                 with to.collecting() as steps:
-                    clauses[-1].conditions.append((steps, to.value(condition)))
+                    test = special_methods.condition(expression(condition, to), condition, to)
+                    clauses[-1].conditions.append((steps, to.code(test, condition)))
         with to.collecting() as steps:
             element = to.operands(concurrency.element_parts(node, to))
     codes = [to.code(each, node) for each in element]

@@ -14,7 +14,7 @@ from typing import Any
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
-from konik.sdk.compiler.constructs.common import functions, tables
+from konik.sdk.compiler.constructs.common import functions, special_methods, tables
 from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users
 from konik.sdk.compiler.constructs.common.names import iterable_code, target
@@ -43,10 +43,6 @@ Keywords = list[tuple[str | None, Operand]]
 BINARY: dict[type[ast.AST], str] = {
     **{ast.Add: "+", ast.Sub: "-", ast.Mult: "*", ast.Div: "/", ast.FloorDiv: "//", ast.Mod: "%", ast.Pow: "**"},
     **{ast.LShift: "<<", ast.RShift: ">>", ast.BitAnd: "&", ast.BitOr: "|", ast.BitXor: "^"},
-}
-_METHODS = {
-    **{"+": "add", "-": "sub", "*": "mul", "/": "truediv", "//": "floordiv", "%": "mod", "**": "pow"},
-    **{"<<": "lshift", ">>": "rshift", "&": "and", "|": "or", "^": "xor"},
 }
 _UNARY: dict[type[ast.AST], str] = {ast.USub: "-", ast.UAdd: "+", ast.Invert: "~", ast.Not: "not"}
 _COMPARISONS: dict[type[ast.AST], str] = {
@@ -81,7 +77,12 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     kind: Any = {ast.List: list, ast.Tuple: tuple, ast.Set: set}[type(node)]
     stars = [isinstance(each, ast.Starred) for each in node.elts]
     nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.elts]
-    items = to.operands(nodes, consume=unpacking([list if each else None for each in stars]))
+
+    def translate(part: ast.expr) -> Operand:
+        found = expression(part, to)
+        return found if part in node.elts else special_methods.iterable(found, part, to)
+
+    items = to.operands(nodes, translate, consume=unpacking([list if each else None for each in stars]))
     known = [each.value for each in items if isinstance(each, Known)]
     if len(known) == len(items) and not any(stars) and not all(map(to.module.is_data, known)):
         return Known(kind(known))  # Such as the classes of `except` and isinstance(), or a list of reminders.
@@ -229,7 +230,10 @@ def _(node: ast.BinOp, to: Translator) -> Operand:
     symbol = binary_symbol(node.op, node, to)
     code = tree.BinaryOp(symbol, to.code(left, node.left), to.code(right, node.right))
     use_operator(symbol, left, right, node, to)
-    make = maker_of([left, right], lambda operands: getattr(operator, f"__{_METHODS[symbol]}__")(*operands))
+    if (own := special_methods.binary(symbol, left, right, node, to)) is not None:
+        return own
+    method = f"__{special_methods.BINARY_NAMES[symbol]}__"
+    make = maker_of([left, right], lambda operands: getattr(operator, method)(*operands))
     return Computed(code, result_type(symbol, type_of(left), type_of(right)), make)
 
 
@@ -272,7 +276,8 @@ def _(node: ast.UnaryOp, to: Translator) -> Operand:
         return Known(operator.neg(found.value))  # type: ignore[arg-type]
     if symbol == "not":
         return Computed(tree.UnaryOp(symbol, truth(found, node.operand, to)), bool)
-    return Computed(tree.UnaryOp(symbol, to.code(found, node.operand)), type_of(found))
+    own = special_methods.unary(symbol, found, node, to)
+    return own or Computed(tree.UnaryOp(symbol, to.code(found, node.operand)), type_of(found))
 
 
 # Conditions
@@ -280,7 +285,9 @@ def _(node: ast.UnaryOp, to: Translator) -> Operand:
 
 def truth(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     """An expression that is true if the operand is. Here it may also be an object that a run cannot hold."""
-    return to.is_true(operand, node) if to.is_static(operand) else to.code(operand, node)
+    if to.is_static(operand):
+        return to.is_true(operand, node)
+    return to.code(special_methods.condition(operand, node, to), node)
 
 
 @expression.register
@@ -320,6 +327,8 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
         if inspect.isfunction(method := metaclass_method(right.value, "__contains__")) and is_users(method, to):
             found = to.code(call_function(method, Arguments([right, left], {}), node, to), node)
             return Computed(ir.call("bool", found) if symbol == "in" else tree.UnaryOp("not", found), bool)
+    if symbol.endswith("in") and (own := special_methods.contains(right, left, node, to)) is not None:
+        return Computed(own if symbol == "in" else tree.UnaryOp("not", own), bool)
     right = tables.as_value(right, node, to) if symbol.endswith("in") else right
     if functions_of(type_of(left)) or functions_of(type_of(right)):
         left = tables.storable(left, node, to)
@@ -366,15 +375,33 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
         return first if to.is_true(first, node) == (word == "or") else operands[1]()
     others = [_conditional(operand, node, to) for operand in operands[1:]]
     hint = common([type_of(first), *(each.type for _, each in others)])
+    if class_of(hint) is None:  # The result can be a test, as in `if is_open and queue:`.
+        special_methods.expect([value.type for _, value in others], special_methods.TRUTH, to)
     if not any(steps for steps, _ in others):
+        values = [first, *(value for _, value in others)]
+        if any(special_methods.has_own_truth(value, to) for value in values[:-1]):
+            return Computed(_first_deciding(word, values, node, to), hint)
         codes = [to.code(first, node), *(each.code for _, each in others)]
         return Computed(tree.AndOp(codes) if word == "and" else tree.OrOp(codes), hint)
     result = to.temporary(hint)
     to.assign(result, to.code(first, node))
+    tested = Computed(result, type_of(first))
     for steps, each in others:
-        undecided = result if word == "and" else tree.UnaryOp("not", result)
+        test = special_methods.condition(tested, node, to).code
+        undecided = test if word == "and" else tree.UnaryOp("not", test)
+        tested = Computed(result, hint)
         to.emit(ir.If(undecided, [*steps, tree.Assign(to.bind(result, each.code), each.code)]))
     return Computed(result, hint)
+
+
+def _first_deciding(word: str, values: Sequence[Operand], node: ast.AST, to: Translator) -> tree.Expression:
+    """`and` or `or` as conditional expressions, whose tests can call the methods of a class."""
+    if len(values) == 1:
+        return to.code(values[0], node)
+    local = to.local(type_of(values[0]))
+    test = ir.last_of(to.let(local, to.code(values[0], node)), truth(Computed(local, local.type), node, to))
+    rest = _first_deciding(word, values[1:], node, to)
+    return tree.Choose(test, rest, local) if word == "and" else tree.Choose(test, local, rest)
 
 
 def _conditional(operand: Deferred, node: ast.AST, to: Translator) -> tuple[ir.Block, Computed]:
@@ -387,6 +414,7 @@ def _(node: ast.IfExp, to: Translator) -> Operand:
     test = expression(node.test, to)
     if isinstance(test, Known):
         return expression(node.body if to.is_true(test, node.test) else node.orelse, to)
+    test = special_methods.condition(test, node.test, to)
     branches = [_conditional(partial(expression, each, to), each, to) for each in (node.body, node.orelse)]
     hint = common(each.type for _, each in branches)
     if not any(steps for steps, _ in branches):

@@ -5,7 +5,7 @@ import ast
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state import sharing
-from konik.sdk.compiler.constructs.common import names, stored_functions, tables
+from konik.sdk.compiler.constructs.common import names, special_methods, stored_functions, tables
 from konik.sdk.compiler.constructs.python import comprehensions, logs, operators
 from konik.sdk.compiler.constructs.steps import concurrency, races
 from konik.sdk.compiler.translation.masking import Path
@@ -48,6 +48,8 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
     if isinstance(node, ast.Name) and to.is_static(operand):
         _bind_known(node.id, operand, node, to)
         return
+    if isinstance(node, ast.Tuple | ast.List):
+        operand = special_methods.iterable(operand, value, to)
     code = to.code(operand, value)
     if ir.is_lazy(code) and isinstance(node, ast.Name):
         raise to.refuse(
@@ -57,7 +59,7 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
     before, target, after = _target(node, code, type_of(operand), to, ())
     if before:  # Python evaluates the value before the target
         code = to.code(to.save(Computed(code)), value)
-    to.emit(*before, tree.Assign(target, code), *after)
+    to.emit(*before, special_methods.change_of_item(tree.Assign(target, code), node, to), *after)
 
 
 def _holds_functions(target: ast.expr, to: Translator) -> bool:
@@ -142,11 +144,15 @@ def _(node: ast.AugAssign, to: Translator) -> None:
         stored_functions.on_addition(node.target, type_of(added), to)
         target, before = _part(node.target, value, to)
     operators.use_operator(symbol, before, added, node, to)
-    hint = operators.result_type(symbol, type_of(before), type_of(added))
+    hint = operators.result_type(symbol, type_of(before), type_of(added)) or type_of(before)
     # A step on the right can let other code change the target, and Python has read the target by then.
     old = to.code(to.save(before) if steps else before, node.target)
     to.emit(*steps)
-    code = tree.InPlaceOp(symbol, old, value)
+    code: tree.Expression = tree.InPlaceOp(symbol, old, value)
+    own = special_methods.binary(symbol, Computed(old, type_of(before)), added, node, to, in_place=True)
+    if own is not None:
+        code = own.code
+        hint = own.type or (None if is_immutable(type_of(before)) else type_of(before))
     if isinstance(node.target, ast.Name):
         # `+=` and `|=` change a list, set or dict in place, so every other name for that object sees it.
         kind = class_of(type_of(before))
@@ -154,9 +160,10 @@ def _(node: ast.AugAssign, to: Translator) -> None:
             to.mutate(to.code(before, node), value, node)
         elif not is_immutable(type_of(before)):
             to.masking.on_mutation(to.code(before, node), value)
-        target = names.target(node.target, code, hint or type_of(before), to)
+        target = names.target(node.target, code, hint, to)
     sharing.on_augmented_assignment(first_access, has_step, to)
-    to.emit(tree.Assign(target, code))  # pyright: ignore[reportPossiblyUnboundVariable]
+    assignment = tree.Assign(target, code)  # pyright: ignore[reportPossiblyUnboundVariable]
+    to.emit(special_methods.change_of_item(assignment, node, to))
 
 
 def _part(node: ast.expr, value: tree.Expression, to: Translator) -> tuple[tree.Assignable, Operand]:
@@ -170,7 +177,7 @@ def _part(node: ast.expr, value: tree.Expression, to: Translator) -> tuple[tree.
     owner, index = map(to.save, names.subscript(node, to))
     target = names.part_target(node, owner, index, value, to)
     assert isinstance(target, tree.Item)
-    return target, Computed(target)
+    return target, special_methods.item(owner, index, node, to) or Computed(target)
 
 
 @statement.register
@@ -184,7 +191,7 @@ def _(node: ast.Delete, to: Translator) -> None:
                 raise to.refuse(each, "a field cannot be deleted. Assign None to it")
             case _:
                 target = names.target(each, None, type(None), to)
-                to.emit(tree.Delete(target))
+                to.emit(special_methods.change_of_item(tree.Delete(target), each, to))
 
 
 # Control flow
@@ -196,6 +203,7 @@ def _(node: ast.If, to: Translator) -> None:
     if isinstance(test, Known):  # the other branch may use what is missing, such as a task that is None
         to.statements(node.body if to.is_true(test, node.test) else node.orelse)
         return
+    test = special_methods.condition(test, node.test, to)
     to.emit(ir.If(test.code, to.nested(node.body), to.nested(node.orelse)))
 
 
@@ -214,7 +222,7 @@ def _(node: ast.For, to: Translator) -> None:
     if concurrency.is_parallel(node.iter, to):
         concurrency.parallel_loop(node, to)
         return
-    iterable = comprehensions.expression_or_generator(node.iter, to)
+    iterable = special_methods.iterable(comprehensions.expression_or_generator(node.iter, to), node.iter, to)
     code, iterator, steps = names.iterable_code(iterable, node.iter, to), to.temporary(), to.steps
     accesses = len(to.accesses)
     target = names.loop_target(node.target, iterable, code, to)

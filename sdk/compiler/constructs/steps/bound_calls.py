@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, effects, ir
-from konik.sdk.compiler.constructs.common import fuel, names
+from konik.sdk.compiler.constructs.common import fuel, names, special_methods
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.stand_ins import Name, stand_in
 from konik.sdk.compiler.constructs.common.unpacked_arguments import has_unknown_keys, keyword_values, late_star
@@ -172,7 +172,9 @@ class Binder:
         to, outer, (clause, *others) = self.to, self.to.context.scope, node.generators
         if others or clause.is_async:
             raise to.refuse(node, ONE_FOR)
-        iterable, bindings, steps = expression(clause.iter, to), bindings_of([clause.target]), to.steps
+        iterable = special_methods.iterable(expression(clause.iter, to), clause.iter, to)
+        bindings = bindings_of([clause.target])
+        steps = to.steps
         items, rows, index = names.iterable_code(iterable, clause.iter, to), to.temporary(), to.temporary()
         calls = ast.copy_location(Calls(), node)
         calls.binder, calls.has_gaps = Binder(to, self.saves_names, self.own.union(bindings)), bool(clause.ifs)
@@ -224,7 +226,8 @@ def conditional_block(conditions: Sequence[ast.expr], to: Translator) -> ir.Bloc
     block = to.context.block
     for condition in conditions:
         with to.within(block=block):
-            to.emit(branch := ir.If(to.value(condition), []))
+            test = special_methods.condition(expression(condition, to), condition, to)
+            to.emit(branch := ir.If(to.code(test, condition), []))
         block = branch.then
     return block
 
