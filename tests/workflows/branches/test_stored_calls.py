@@ -182,13 +182,15 @@ def test_a_name_that_is_used_again_adds_no_steps():
     assert sum(node.HasField("task") for each in threads for node in each.nodes.values()) == 2
 
 
-@pytest.mark.parametrize(
-    "end", ["await asyncio.gather(call, call, return_exceptions=True)", "await call\nreturn [call]"]
-)
-def test_a_call_cannot_be_gathered_twice_or_leave_the_run(end):
-    flow = flow_of(f"call = fetch('a')\n{end}")
+def test_a_call_cannot_be_gathered_twice():
+    flow = flow_of("call = fetch('a')\nawait asyncio.gather(call, call, return_exceptions=True)")
     run = Cluster(flow, retries=False).start(flow)
     assert run.status == "ERROR", outcome_of(run)
+
+
+def test_a_run_that_returns_a_call_is_held():
+    flow = flow_of("call = fetch('a')\nawait call\nreturn [call]")
+    assert Cluster(flow, retries=False).start(flow).is_held
 
 
 def test_gathering_a_list_again_does_not_repeat_its_calls():
