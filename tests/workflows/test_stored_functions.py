@@ -2,6 +2,7 @@
 
 import pytest
 
+from konik.sdk import WorkflowSyntaxError
 from tests.workflows.values import assert_refused, assert_same, flow_of, with_slow
 
 PRELUDE = """
@@ -48,6 +49,26 @@ def adder(n):
 
 def report_to(job, n):
     job.on_progress = lambda x: x + n
+
+class Router:
+    def __init__(self, offset):
+        self.offset = offset
+        self.handlers = {0: self._ship, 1: self._count}
+        self.fallback = self._count
+
+    def _ship(self, n):
+        return ship(n + self.offset)
+
+    def _count(self, n):
+        self.offset += 1
+        return n + self.offset
+
+    def route(self, n):
+        handler = self.handlers.get(n)
+        return handler(n) if handler else self.fallback(n)
+
+    def route_twice(self, n):
+        return self.handlers[n % 2](n) + self.route(n)
 
 class Job:
     def __init__(self, on_progress: Callable[[int], Any] | None = None):
@@ -131,6 +152,16 @@ BODIES = {
 @pytest.mark.parametrize("name", with_slow(BODIES, 3))
 def test_a_stored_function_gives_pythons_result(name):
     assert_same(flow_of(PRELUDE, "n: int", BODIES[name]), NUMBERS)
+
+
+def test_each_instance_calls_the_bound_methods_that_its_init_has_stored():
+    body = "a = Router(5)\nb = Router(50)\npause()\nreturn str([a.route_twice(n), b.route(n), a.offset, b.offset])"
+    assert_same(flow_of(PRELUDE, "n: int", body), NUMBERS)
+
+
+def test_a_comprehension_cannot_build_instances_that_store_bound_methods():
+    with pytest.raises(WorkflowSyntaxError, match="a helper that can run several times"):
+        flow_of(PRELUDE, "n: int", "routers = [Router(x) for x in range(n)]").compile()
 
 
 @pytest.mark.parametrize(

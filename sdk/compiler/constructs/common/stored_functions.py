@@ -147,6 +147,7 @@ def on_assignment(kind: type, name: str, added: Annotation, node: ast.AST, to: T
     """Records the type of a value that an attribute of a plain class gets."""
     if functions_in(added):
         _refuse_repeated_scopes(added, node, to)
+        _keep_receivers(added, to)
         places = [(relative, name) for relative in to.module.plain_classes if _are_related(relative, kind)]
         if loops := {loop for place in places for loop in to.module.reading_loops[place]}:
             to.require_thread()  # Only inlined code knows the loops around its call.
@@ -161,6 +162,16 @@ def _refuse_repeated_scopes(added: Annotation, node: ast.AST, to: Translator) ->
             to.require_thread()
             problem = "this function uses variables of a helper that can run several times, so it cannot be kept here"
             raise to.refuse(node, f"{problem}. Pass it as an argument to the function or method that calls it")
+
+
+def _keep_receivers(added: Annotation, to: Translator) -> None:
+    """Gives the object of each bound method a variable that later code does not reuse, so it outlives its helper."""
+    for function in functions_in(added).values():
+        if isinstance(function, BoundMethod) and function.scope.prefix and not function.scope.has_returned:
+            receiver = function.scope.variable(function.receiver.id)
+            if not receiver.is_lasting:
+                receiver.name = f"%kept-{next(to.numbers)}"
+                receiver.is_lasting = True
 
 
 # Lists and dicts

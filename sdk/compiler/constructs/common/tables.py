@@ -228,13 +228,19 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
 def _callable_now(functions: dict[str, object], node: ast.Call, to: Translator) -> dict[str, object]:
     """Leaves out the functions whose variables the run no longer has. If it does call one, it raises Unsupported."""
     scopes = {name: captured_scopes(function) for name, function in functions.items()}
-    found = {name: functions[name] for name in functions if not any(scope.has_returned for scope in scopes[name])}
+    found = {name: functions[name] for name in functions if _has_variables(functions[name])}
     if not found:
         problem = "this function uses variables of a helper or a method that has returned"
         raise to.refuse(node.func, f"{problem}. Define it where it is called, or pass those values as arguments")
     if any(scope.thread is not None for name in found for scope in scopes[name]):
         to.require_thread()
     return found
+
+
+def _has_variables(function: object) -> bool:
+    if isinstance(function, BoundMethod) and function.scope.variable(function.receiver.id).is_lasting:
+        return True
+    return not any(scope.has_returned for scope in captured_scopes(function))
 
 
 def call_none(node: ast.Call, to: Translator, called: Expression = None) -> Operand:
