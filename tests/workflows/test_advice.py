@@ -10,8 +10,9 @@ from konik.sdk import WorkflowError, WorkflowSyntaxError
 from tests.workflows.python import module_of
 
 HEAD = """
-import asyncio, functools, logging
+import asyncio, functools, logging, statistics
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pydantic import BaseModel, computed_field
 from konik.sdk import Event, first, parallel, sleep, task, wait_until, workflow
@@ -69,6 +70,13 @@ def test_a_warning_goes_away_with_its_advice(wrong, advice, right):
         (GROUPS + "logging.info('%s', groups)", "dict(…)", GROUPS + "logging.info('%s', dict(groups))"),
         (GROUPS + "text = f'{groups}'", "dict(…)", GROUPS + "text = f'{groups[n]}'"),
         ("Line(count=n).model_dump()", "computed_field", "double(Line(count=n).twice)"),
+        (
+            "with ThreadPoolExecutor() as pool: pool.submit(double, n)",
+            "parallel(items",
+            "[double(item) for item in parallel([n], limit=10)]",
+        ),
+        ("await asyncio.to_thread(double, n)", "Call the function as a @task", "double(n)"),
+        ("statistics.mean([n, 2])", "sum(values) / len(values)", "sum([n, 2]) / len([n, 2])"),
     ],
 )
 def test_a_refusal_goes_away_with_its_advice(wrong, advice, right):

@@ -45,7 +45,11 @@ _TRANSLATES = (
     "and pass the language to it"
 )
 _CSV = "is not supported. Move it into a @task that turns the text into a list of rows, or the rows into the text"
-_CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or `first(lambda: a(), lambda: b())`"
+_FAN_OUT = "To call a task for many items at once, write `[fetch(item) for item in parallel(items, limit=10)]`"
+_WAIT = (
+    "is not supported. Write `await asyncio.gather(a(), b())`, or loop over asyncio.as_completed() to get each result "
+    "when it comes. If the slower call should be aborted, write `first(lambda: a(), lambda: b())`"
+)
 _DEFINITION = "is a definition. Write it at the top level of the module"
 _REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
 _VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class or model_validate(), or use a @task"
@@ -82,7 +86,7 @@ _BY_NAME = {
     **_named(_PATTERN, re="compile match prefixmatch fullmatch search findall finditer split sub subn"),
     **_named(_SECRET, secrets="token_bytes token_hex token_urlsafe randbelow"),
     **_named(
-        _CONCURRENT,
+        f"is not supported. {_FAN_OUT}",
         threading="Thread Timer",
         concurrent="ThreadPoolExecutor ProcessPoolExecutor as_completed wait",
     ),
@@ -113,7 +117,8 @@ _BY_NAME = {
     "_io.StringIO": "is not supported. Collect strings in a list and join them, or move the code into a @task",
     "sys.exit": "would end a process. Write `return`, or raise an exception",
     "asyncio.shield": "is not supported. Put the call into a `finally` block, whose steps are never cancelled",
-    "asyncio.to_thread": "is not supported. Make the function a @task, and call it",
+    "asyncio.to_thread": "is not needed, because a @task never blocks the workflow. Call the function as a @task",
+    "statistics.mean": "is not supported. Write `sum(values) / len(values)`, or move it into a @task",
     "asyncio.run": "is not supported. Write `async def` for the workflow, and await the call",
     "asyncio.timeout_at": "is not supported. Write `with timeout(…):`, which takes a datetime",
     "collections.OrderedDict": "is not supported. Use a dict, which keeps its order",
@@ -127,7 +132,7 @@ _BY_NAME = {
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
     "datetime.today": NEEDS_ZONE,
     "os.getenv": READS_ENVIRONMENT,
-    "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",
+    "asyncio.wait": _WAIT,
     **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must be used in an `async with` statement"),
     "itertools.count": "is not supported. Write `while True:` with a counter, or use enumerate()",
     "itertools.cycle": "is not supported. Write `items[number % len(items)]` with a counter",
@@ -158,6 +163,8 @@ def instead_of_block(manager: Any) -> str:
         return "To add fields to log lines, write `log = logger.bind(order=…)`"
     if _package_of(manager) == "_thread" or manager is asyncio.Lock:
         return _LOCK
+    if _package_of(manager) == "concurrent":
+        return _FAN_OUT
     return "Use try/finally, or do this in a @task"
 
 
