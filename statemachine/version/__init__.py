@@ -659,6 +659,8 @@ PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
 FINAL_RECORDS: Final = Change(9)
 """In this language version, a run marks the records that it sends to Python code, so no hook changes them twice."""
+MODEL_TEXTS: Final = Change(9)
+"""In this language version, a pydantic field takes a padded number, and refuses most malformed strings as invalid."""
 FURTHER_TIME_FORMATS: Final = Change(9)
 """In this language version, `strptime` reads any text, weeks and `%Z`, and `strftime` has `%l` and its like."""
 JSON_ERROR_DETAILS: Final = Change(9)
