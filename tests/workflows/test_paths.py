@@ -37,6 +37,7 @@ class Upload(BaseModel):
     path: Path
     copies: list[Path] = []
     preview: Path | None = None
+    sizes: dict[str, Path] = {}
 
 @task
 def download(name: str) -> Path:
@@ -49,6 +50,10 @@ def keep(path: Path, other: Path | int | None) -> str:
 @task
 def listed(upload: Upload) -> Upload:
     return Upload(path=upload.path, copies=[upload.path.with_suffix(".bak")], preview="small.png")
+
+@task
+def echo(upload: Upload) -> Upload:
+    return upload
 
 @task
 def sizes(paths: set[Path]) -> dict[Path, int]:
@@ -91,6 +96,10 @@ def random_pairs(seed):
         "Path(a).with_suffix(b)",
         "[Path(a).is_relative_to(b), Path(a).relative_to(Path(b))]",
         "Path(a or None)",
+        "Path(a) + b",
+        "a + Path(b)",
+        "json.dumps({'file': Path(a)})",
+        "json.dumps(Path(a), default=str)",
     ],
 )
 def test_an_operation_gives_the_result_of_python(expression):
@@ -103,6 +112,7 @@ def test_an_operation_gives_the_result_of_python(expression):
         "[(path := download(a)).suffix, keep(path.parent / b, path), keep(ROOT, 1), path == Path('/tmp', a)]",
         "[keep(Document(len(a)).file, None), asdict(Document(1, Path(a))), {Document(1), copy.deepcopy(Document(1))}]",
         "[upload := listed(Upload(path=a)), upload.copies[0].name, upload.preview.stem, Upload(path=ROOT)]",
+        "[upload := echo(Upload(path=a, sizes={'big': a})), upload.sizes['big'].name, list(upload.sizes)]",
         "[found := sizes({Path(a), ROOT / b}), found[Path(a)], sorted(found)]",
         "[ROOT.as_uri(), ROOT.name, logging.info('%s', ROOT / a), print(ROOT)]",
     ],
@@ -115,6 +125,41 @@ def test_a_path_goes_to_tasks_and_comes_from_them(expression):
 def test_a_member_that_needs_the_machine_is_refused(use):
     with pytest.raises(WorkflowSyntaxError, match="into a @task"):
         flow_of(f"(ROOT / a).{use}").compile()
+
+
+NAMESAKE = """
+from konik.sdk import convert, task, workflow
+
+class Path:
+    def __init__(self, route):
+        self.route = route
+
+convert(Path, str, write=lambda path: path.route, read=Path)
+
+@task
+def plan() -> Path:
+    return Path("a//b/")
+
+@task
+def follow(path: Path) -> str:
+    return path.route
+
+@workflow
+def flow() -> str:
+    return RESULT
+"""
+
+
+def test_a_converted_class_of_the_same_name_is_no_path():
+    passing = module_of(NAMESAKE.replace("RESULT", "follow(plan())")).flow
+    assert Cluster(passing).start(passing).result == "a//b/"
+    with pytest.raises(WorkflowSyntaxError, match="can only pass a Path on"):
+        module_of(NAMESAKE.replace("RESULT", "str(plan())")).flow.compile()
+    flow = module_of(NAMESAKE.replace("RESULT", "str(dict(a=plan(), b=1).get('a'))")).flow
+    cluster = Cluster(flow)
+    cluster.start(flow)
+    (incident,) = cluster.incidents()
+    assert "computing with a custom Path object" in incident.error
 
 
 WAITING = """

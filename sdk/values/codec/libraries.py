@@ -225,7 +225,11 @@ class DelegatedPaths(Delegated):
         return describer(self.declared)
 
 
-_REQUIRED_PATHS: list[Any] = [*PATHS, *(GenericAlias(list, kind) for kind in PATHS)]
+_REQUIRED_PATHS: list[Any] = [
+    *PATHS,
+    *(GenericAlias(list, kind) for kind in PATHS),
+    *(GenericAlias(dict, (str, kind)) for kind in PATHS),
+]
 _OF_PATHS = [*_REQUIRED_PATHS, *(required | None for required in _REQUIRED_PATHS)]
 
 

@@ -11,6 +11,7 @@ from typing import Any, Protocol, TypeAlias
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
 from konik.sdk.values.codec.tags import Tagged, split
+from konik.sdk.values.paths import opaque_name
 
 Document: TypeAlias = Any
 """A value as JSON data. In the native dialects it may also hold datetimes, bytes, WfRunIds and `NativeStruct`s."""
@@ -204,7 +205,7 @@ def type_name(annotation: Any) -> str:
 
 def opaque(shape: Shape, carrier: TypeJson = None) -> TypeJson:
     """Describes a shape whose values programs can only pass on."""
-    name = shape.name.encode()[:_NAME_BYTES_MAX].decode(errors="ignore")
+    name = opaque_name(shape.name, shape.kind).encode()[:_NAME_BYTES_MAX].decode(errors="ignore")
     by_form = {"array": ["list", "any"], "object": ["dict", "any", "any"]}
     return ["opaque", name, carrier or by_form.get(shape.form, "any")]
 

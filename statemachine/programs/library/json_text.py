@@ -7,7 +7,7 @@ from typing import Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.documents import nesting
-from konik.statemachine.programs.errors import Raised, raised, unsupported, value_error
+from konik.statemachine.programs.errors import Raised, raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.tables import function
 from konik.statemachine.programs.meter import INT_BITS_MAX, LEVEL_FRAMES
 from konik.statemachine.programs.objects import Value
@@ -16,6 +16,7 @@ from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Lambda, Runtime
+from konik.statemachine.programs.values import paths
 from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import (
     List,
@@ -78,9 +79,8 @@ class _Writer:
         elif self._default is not None:
             self.write(self._default(original), enclosing, depth)
         else:
-            raise mismatch(
-                f"Object of type {type_name(original).rpartition('.')[2]} is not JSON serializable", original
-            )
+            problem = f"Object of type {type_name(original).rpartition('.')[2]} is not JSON serializable"
+            raise type_error(problem) if paths.is_path(original) else mismatch(problem, original)
         self._runtime.leave()
 
     def _container(self, value: Sequence | Dict, enclosing: tuple[Value, ...], depth: int) -> None:

@@ -90,7 +90,9 @@ def _refuse_own_arithmetic(runtime: Runtime, symbol: str, a: Value, b: Value) ->
 
 
 def _wrong_operands(symbol: str, a: Value, b: Value, in_place: bool) -> Raised:
-    left, right = type_name(a), type_name(b)
+    left, right = paths.shown_type_name(a), paths.shown_type_name(b)
+    if symbol == "+":  # No path has this operator, so only the other operand could implement it.
+        a, b = (None if paths.is_path(operand) else operand for operand in (a, b))
     if symbol == "+" and isinstance(a, (str, Sequence)):
         return mismatch(f'can only concatenate {left} (not "{right}") to {left}', b)
     if symbol == "*" and (isinstance(a, (str, bytes, Sequence)) or isinstance(b, (str, bytes, Sequence))):

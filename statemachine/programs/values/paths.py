@@ -52,6 +52,11 @@ def require_open_or_path(*values: Value) -> None:
     require_open(*(value for value in values if not is_path(value)))
 
 
+def shown_type_name(value: Value) -> str:
+    """Like `type_name`. Python's messages name the class of a path without its module."""
+    return type_name(value).removeprefix(PREFIX) if is_path(value) else type_name(value)
+
+
 def class_of(path: Opaque) -> type[AnyPath]:
     return ConcretePath if path.name == CONCRETE else AnyPath
 
