@@ -20,6 +20,8 @@ class Binding(NamedTuple):
     type: Annotation = None
     strings: tuple[str, ...] = ()
     """The string literals that it can be."""
+    field: tuple[type, str] | None = None
+    """The class and the name of the field that it was read from."""
 
 
 class BoundValues(Values):
@@ -105,7 +107,19 @@ class BoundValues(Values):
         self._bind(target, Binding(element_of(self.type_of(iterable)), strings))
 
     def binding_of(self, code: walker.Code) -> Binding:
-        return Binding(self.type_of(code), self.strings_of(code))
+        return Binding(self.type_of(code), self.strings_of(code), self.field_of(code))
+
+    def field_of(self, code: walker.Code) -> tuple[type, str] | None:
+        """The class and the name of the record's field whose value the expression gives."""
+        match code:
+            case tree.Attribute(owner, name) if is_record(kind := class_of(self.type_of(owner))):
+                return kind, name
+            case ir.Sensitivity(inner):
+                return self.field_of(inner)
+            case ir.Variable():
+                return self._bindings.get(code, Binding()).field
+            case _:
+                return None
 
     def strings_of(self, code: walker.Code) -> tuple[str, ...]:
         """The string literals that the expression can give."""

@@ -1,14 +1,14 @@
 """Finds operations on values that a run can only pass on, such as a URL, and those that need a class's operators."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import PurePath
-from typing import Any
+from typing import Annotated, Any, NamedTuple
 
 from konik.api.programs import tree, walker
 from konik.api.programs.special_methods import UNRELATED_TO_ITEMS
-from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.checks.bindings import BoundValues
 from konik.sdk.compiler.checks.class_options import OPERATORS
 from konik.sdk.compiler.translation.translator import NeedsSpecialMethods, Translator
@@ -16,7 +16,11 @@ from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, class_of, element_of
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
-from konik.sdk.values.paths import PATHS
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.libraries import Delegated, ModelShape
+from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.paths import PATHS, opaque_name
+from konik.sdk.values.records import library_of
 from konik.sdk.values.type_tree import Marked, Opaque, Type, walk
 
 _ANY = OPERATORS - {"__format__", "__setattr__"}
@@ -39,6 +43,11 @@ _ALWAYS_OPEN = {name.rpartition(".")[2] for name in catalog.TYPES} - {"deque", "
 _OF_AGGREGATES = {"sum": _ANY, "sorted": _ORDER, "min": _ORDER, "max": _ORDER}
 
 
+class _SerializedField(NamedTuple):
+    model: type
+    name: str
+
+
 class ClosedValues:
     def __init__(self, values: BoundValues, to: Translator) -> None:
         self._values, self._module = values, to.module
@@ -49,12 +58,15 @@ class ClosedValues:
                 types.append(values.types.parse(schema.describe(annotation, lambda kind: kind.__name__)))
         types += (values.types.parse(each.described) for each in walker.find(to.bodies(), tree.EncodedConstant))
         self._opaque = _opaque_names(types)
+        self._serialized = set(_serialized_fields(to))
         if any(each.name == "collections.deque" for each in walker.find(to.bodies(), tree.BuiltInCall)):
             self._opaque.discard("deque")  # One that the run has made is open.
 
     def problems(self, node: tree.Node) -> Iterator[str]:
         yield from self._of_paths(node)
-        for annotation, methods in self._operands(node):
+        if self._serialized:
+            yield from self._of_serialized_fields(node)
+        for annotation, methods in self._operands(node, self._values.type_of):
             if (kind := class_of(annotation)) is None:
                 continue
             needed = _ANY if methods is _ITEMS and not issubclass(kind, tuple) else methods
@@ -94,15 +106,28 @@ class ClosedValues:
         if class_of(self._values.type_of(value)) in PATHS:
             yield f"a run cannot {problem}"
 
+    def _of_serialized_fields(self, node: tree.Node) -> Iterator[str]:
+        """A run has only the JSON of such a field, whatever its declared type is."""
+        for annotation, _ in self._operands(node, self._type_with_field):
+            for note in getattr(annotation, "__metadata__", ()):
+                if isinstance(note, _SerializedField):
+                    problem = f"pydantic serializes {note.model.__name__}.{note.name} itself, so a run can only pass"
+                    yield f"{problem} it on, or test it with `is None`. Use it in a @task"
+
+    def _type_with_field(self, code: walker.Code) -> Annotation:
+        field = self._values.field_of(code)
+        return Annotated[object, _SerializedField(*field)] if field and field in self._serialized else None
+
     def _is_opaque(self, kind: type) -> bool:
-        return kind not in PATHS and (kind.__name__ in self._opaque or issubclass(kind, PurePath))
+        return kind not in PATHS and (opaque_name(kind.__name__, kind) in self._opaque or issubclass(kind, PurePath))
 
     def _entry(self, kind: Any) -> dict[str, Any]:
         return self._module.classes.get(self._module.class_ids.get(kind, ""), {})
 
-    def _operands(self, node: tree.Node) -> list[tuple[Annotation, frozenset[str]]]:
+    def _operands(
+        self, node: tree.Node, type_of: Callable[[walker.Code], Annotation]
+    ) -> list[tuple[Annotation, frozenset[str]]]:
         """Returns the type of each value that the node looks into, with the special methods that Python could call."""
-        type_of = self._values.type_of
         match node:
             case tree.BinaryOp("%", str(), value) | tree.FormatField(value) | tree.Attribute(value):
                 is_tested = isinstance(node, tree.Attribute) and node.name == "__class__"
@@ -139,6 +164,21 @@ class ClosedValues:
                 return [(type_of(each), _ITEMS) for each in given]
             case _:
                 return []
+
+
+def _serialized_fields(to: Translator) -> Iterator[_SerializedField]:
+    """Leaves out the fields that the workflow may replace, because the value that it puts there is open."""
+    replaced = {keyword for use in to.uses if use.operation is Operation.REPLACEMENT for keyword in use.keywords}
+    for node in walker.walk(to.bodies()):
+        replaced.update(mutation.member for mutation in effects.mutations_of(node))
+        if isinstance(node, tree.MethodCall) and node.name == "model_copy":
+            replaced.update(pair.key for pair in walker.find(node, tree.Pair) if isinstance(pair.key, str))
+    for kind in to.module.class_ids:
+        shape = shape_of(kind, Dialect.JSON) if library_of(kind) == "pydantic" else None
+        if isinstance(shape, ModelShape):
+            for field, inner in shape.slots.values():
+                if type(inner) is Delegated and field.name not in replaced:
+                    yield _SerializedField(kind, field.name)
 
 
 def _only_passed_on(kind: type) -> str:
