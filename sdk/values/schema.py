@@ -360,6 +360,12 @@ def has_constant_default(field: Field) -> bool:
     return _is_constant(field.factory, ())
 
 
+def has_constant_private_defaults(model: Any) -> bool:
+    """Whether each new instance of a pydantic model gets equal private attributes."""
+    factories = (attribute.default_factory for attribute in model.__private_attributes__.values())
+    return all(factory is None or _is_constant(factory, ()) for factory in factories)
+
+
 def _is_constant(factory: Any, enclosing: tuple[Any, ...]) -> bool:
     """Whether equal arguments give equal results. That holds for `lambda: Decimal(0)`, but not for `date.today`."""
     if not callable(factory) or factory in enclosing:

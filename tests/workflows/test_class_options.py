@@ -137,7 +137,7 @@ CLASSES = {
     "validated default": (model(b="int = Field('3', validate_default=True)"), ""),
     "computed field": (model(body=SIZE + "len(self.a)"), "dump"),
     "computed field with a pattern": (model(body=SIZE + "len(re.findall('a', self.a))"), "print dump"),
-    "private attribute": (model(body="_id: UUID = pydantic.PrivateAttr(default_factory=uuid4)"), f"{COMPARE} build"),
+    "private attribute": (model(body="_id: int = pydantic.PrivateAttr(default_factory=lambda: len(str(uuid4())))"), f"{COMPARE} build"),
     "own repr arguments": (model(body="def __repr_args__(self): return [('b', self.b)]"), "print"),
     "revalidation": (model("revalidate_instances='always'"), ""),
     "pydantic dataclass": (data(b="= Field(0, repr=False)", decorator="pydantic.dataclasses.dataclass"), "replace"),

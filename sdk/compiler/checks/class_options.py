@@ -292,7 +292,8 @@ def _method_differences(kind: Any) -> Iterator[Difference]:
         yield from _inherited(kind)
     if _beside_post_init(Setting(kind, None, True)):
         causes |= {name: Operation.REPLACEMENT for name in members.keys() & {"__init__", "__attrs_pre_init__"}}
-        causes |= {"validation": Operation.REPLACEMENT} if hasattr(kind, "__pydantic_validator__") else {}
+    if library == "dataclasses" and hasattr(kind, "__pydantic_validator__"):
+        causes["validation"] = Operation.REPLACEMENT
     causes |= {name: operations for name, operations in _BORROWED.items() if _is_borrowed(kind, name)}
     # A run can hash a record that is frozen or compares by identity, and hashes its fields if it compares them.
     is_hashed = record.is_frozen or not record.has_eq

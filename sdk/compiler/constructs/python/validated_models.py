@@ -23,8 +23,14 @@ _UNDECLARED_MODULES = frozenset({"builtins", "collections", "datetime", "decimal
 
 
 def can_build(kind: type) -> bool:
-    """A worker would read the content of a `Stored` or `Sealed` argument, and store or seal it again."""
-    return library_of(kind) == "pydantic" and not schema.holds_envelope(kind)
+    """Whether a worker can build the model and return it unchanged.
+
+    It would read the content of a `Stored` or `Sealed` argument, and store or seal it again. It sends no private
+    attributes.
+    """
+    if library_of(kind) != "pydantic":
+        return False
+    return not schema.holds_envelope(kind) and schema.has_constant_private_defaults(kind)
 
 
 def inside(annotation: Annotation) -> set[type]:
