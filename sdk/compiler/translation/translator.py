@@ -272,7 +272,7 @@ class Translator:
     """Each expression with its type, by its `id`."""
     sites: dict[int, tuple[Expression, Annotation, Refuse]] = field(default_factory=dict)
     """Each expression outside `reveal` with its type and its line, by its `id`."""
-    fallbacks: dict[int, tree.Node] = field(default_factory=dict)
+    fallbacks: dict[int, tree.Expression] = field(default_factory=dict)
     """The operations that a run gets to only if no special method applies, by their `id`."""
     item_owners: dict[int, tuple[tree.Item, Computed]] = field(default_factory=dict)
     """Each item that is a target with its container, by its `id`."""

@@ -6,7 +6,7 @@ make such a name, so the operations below need not ask for the version.
 
 import json
 from dataclasses import dataclass
-from typing import Final, TypeGuard
+from typing import Final, TypeGuard, override
 
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -36,6 +36,7 @@ class ParsedPath:
     root: str
     names: list[str]
 
+    @override
     def __str__(self) -> str:
         return self.root + "/".join(self.names) or "."
 

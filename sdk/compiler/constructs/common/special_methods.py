@@ -121,7 +121,7 @@ def _named_at(node: ast.AST) -> ast.expr:
     return ast.copy_location(ast.Name("value", ast.Load()), node)
 
 
-def _fallback[C: tree.Node](code: C, to: Translator) -> C:
+def _fallback[C: tree.Expression](code: C, to: Translator) -> C:
     to.fallbacks[id(code)] = code
     return code
 
@@ -135,7 +135,7 @@ def _checked(check: Callable[[object], object], result: Computed, node: ast.AST,
 def _dispatch(
     name: str,
     operands: Sequence[Operand],
-    built_in: Callable[..., tree.Form],
+    built_in: Callable[..., tree.Expression],
     node: ast.AST,
     to: Translator,
     convert: Callable[[Computed], tree.Expression] = lambda result: result.code,

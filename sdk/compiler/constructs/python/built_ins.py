@@ -7,6 +7,7 @@ import sys
 from collections import Counter, deque
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cache
+from types import FunctionType
 from typing import Any, cast
 from uuid import UUID
 
@@ -102,7 +103,7 @@ def _with_special_method(name: str, operands: list[Operand], node: ast.Call, to:
             # The function tests for the classes that are known when it is translated, so each sum needs its own.
             to.module.function_ids.pop((special_results.total,), None)
             untyped: list[Operand] = [Computed(to.code(operand, node)) for operand in operands]
-            total = functions.call_function(special_results.total, Arguments(untyped, {}), node, to)
+            total = functions.call_function(cast(FunctionType, special_results.total), Arguments(untyped, {}), node, to)
             return Computed(to.code(total, node))
         case _:
             return None
