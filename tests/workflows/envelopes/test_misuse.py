@@ -130,15 +130,21 @@ def test_a_default_of_an_input_would_be_part_of_the_definition():
 
 
 @pytest.mark.parametrize(
-    "code", ["len(untyped(ssn))", "f'{untyped(ssn)}'", "plain(untyped(ssn))", "upper(untyped(name))"]
+    ("code", "is_held"),
+    [
+        ("len(untyped(ssn))", False),
+        ("f'{untyped(ssn)}'", False),
+        ("plain(untyped(ssn))", True),
+        ("upper(untyped(name))", False),
+    ],
 )
-def test_a_run_fails_where_the_compiler_does_not_know_the_type(code):
+def test_a_run_stops_where_the_compiler_does_not_know_the_type(code, is_held):
     flow = module_of(SOURCE.format(code)).flow
     cluster = Cluster(flow, retries=False)
 
     run = cluster.start(flow, SECRET, "Ada", Patient("Ada", SECRET), Patient("Ada", SECRET), [])
 
-    assert (run.status, cluster.calls) == ("ERROR", [])
+    assert (run.status, run.is_held, cluster.calls) == ("RUNNING" if is_held else "ERROR", is_held, [])
 
 
 @pytest.mark.parametrize(
