@@ -74,3 +74,33 @@ def test_computing_with_the_field_is_refused(body):
 )
 def test_other_code_gives_the_result_of_python(body):
     same_as_python(flow_of(body))
+
+
+OUTCOME = """
+from dataclasses import dataclass
+from pydantic import BaseModel
+from konik.sdk import workflow
+
+{head}
+    success: bool
+    error: {type} = None
+
+@workflow
+def flow():
+    try:
+        int("many")
+    except ValueError as error:
+        return Outcome(success=False, error={value}).success
+"""
+
+
+@pytest.mark.parametrize(
+    ("type", "value"), [("Exception | None", "error"), ("list[Exception]", "[error]"), ("str | Exception", "'lost'")]
+)
+def test_a_field_of_an_arbitrary_type_can_be_set_only_in_a_dataclass(type, value):
+    def flow_with(head):
+        return module_of(OUTCOME.format(head=head, type=type, value=value)).flow
+
+    with pytest.raises(WorkflowSyntaxError, match="cannot set Outcome.error.* make Outcome a dataclass"):
+        flow_with("class Outcome(BaseModel, arbitrary_types_allowed=True):").compile()
+    same_as_python(flow_with("@dataclass\nclass Outcome:"))

@@ -32,6 +32,9 @@ from konik.sdk.compiler.types import class_of as annotated_class
 from konik.sdk.errors import WorkflowError
 from konik.sdk.values import schema
 from konik.sdk.values.annotations import constraints_of
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.libraries import Delegated, ModelShape
+from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.narrowing import class_of, is_dict
 from konik.sdk.values.records import MISSING, Field, Validation, is_record, library_of, record_of, validation_of
 
@@ -86,6 +89,10 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             to.check_type(operand, record.fields[name].type, node, f"{kind.__name__}.{name}")
         elif (misfit := conversion_problem(operand, record.fields[name])) is not None:
             return _built_now(make, kind, to.refuse(node, f"{misfit}. Build it first, or in a @task"), node, to)
+        elif _has_arbitrary_type(kind, name):
+            problem = f"a workflow cannot set {kind.__name__}.{name}, because its type has no JSON form"
+            advice = f"Give the field a plain type, such as str for an error, or make {kind.__name__} a dataclass"
+            raise to.refuse(node, f"{problem}. {advice}")
     first, codes = _in_field_order(kind, given, node, to)
     id = to.class_id(kind, node)
     for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):
@@ -110,6 +117,13 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
         made = instance
     return Computed(ir.last_of(*first, made), kind, make)
+
+
+def _has_arbitrary_type(model: type, name: str) -> bool:
+    """Whether the field needs pydantic's `arbitrary_types_allowed`. A run cannot check any value for it."""
+    shape = shape_of(model, Dialect.JSON)
+    slots = shape.slots.values() if isinstance(shape, ModelShape) else ()
+    return any(field.name == name and isinstance(inner, Delegated) and inner.problem() for field, inner in slots)
 
 
 def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
