@@ -13,7 +13,7 @@ has a label, which is JSON in its `logs`, so that any server stores it. A part i
 A retry also fails if a part takes the place of a stored call of its function with other inputs (`call_digests.py`). It
 may be other work, or the same work with a later time among its arguments, and only a key can say which. What parts
 have changed in an object is no input (`part_effects.py`). If a retry cannot restore the change of a skipped part, it
-runs only the same function with other inputs on that object, and parts with a key.
+runs no further part without a key on that object.
 
 A part inside other parts names them in its label. An attempt that skips one of those counts it as if it had run.
 
@@ -267,11 +267,11 @@ class Parts:
             place = _place(label.get("position"), label.get("name", ""), label.get("repeat", 0))
             with self._lock:
                 if "changes" in label and label["watched"] == part.watched:
-                    part.effects.restore(label["changes"], function_of(part.call), part.inputs)
+                    part.effects.restore(label["changes"])
                 for name in self._nested.get(place, ()):
                     self._repeats[name] = self._repeats.get(name, 0) + 1
                     self._next_position = None
-        elif not part.has_key and (stale := part.effects.stale_class(function_of(part.call), part.inputs)) is not None:
+        elif not part.has_key and (stale := part.effects.stale_class()) is not None:
             raise WorkerError(
                 f"{function_of(part.call)} would get its {stale.__qualname__} without the changes of a checkpoint that "
                 "this attempt has skipped. Return what it needs from that checkpoint, and pass it as an argument. "

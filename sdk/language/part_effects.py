@@ -1,9 +1,8 @@
 """Tracks what checkpointed parts change in the task's objects, because a retry skips the stored parts.
 
-A retry restores the numbers that a skipped part has assigned, such as an offset or a count of requests. No other value
-is stored, because it may be a secret or a connection. An object that lacks such a change is *stale*. A loop may go on
-with it, as with a client that logs its calls, because the arguments say what each turn does. Another function may need
-the change, such as the one that completes an upload, and so may a repeated call, such as one that moves a cursor.
+A retry restores the numbers that a skipped part has changed, such as an offset or a total, also in an attribute's list
+or dict. No other value is stored, because it may be a secret or a connection. An object that lacks such a change is
+*stale*.
 
 The changes are no inputs of later parts: all attempts agree on the attributes as they would be if no part had run.
 """
@@ -12,15 +11,16 @@ import copy
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
+from decimal import Decimal
 from types import NoneType
 from typing import Any, Final, NamedTuple, TypedDict
 
 _DEPTH_MAX: Final = 3
 """Changes are noticed in this many levels of lists and dicts. A deeper one counts as the task's own."""
 _STORED_CHANGES_MAX: Final = 200
-"""Keeps a checkpoint's label small. After more changes, all objects of the part are stale."""
+"""Keeps a checkpoint's label small. After more changes and items, all objects of the part are stale."""
 _CONTAINERS: Final = (list, set, dict, Counter, defaultdict, OrderedDict)
-_NUMBERS: Final = (int, float, bool, NoneType)
+_NUMBERS: Final = (int, float, bool, Decimal, NoneType)
 _MISSING: Final = object()
 
 
@@ -33,15 +33,12 @@ class _Change(NamedTuple):
 type _Changes = dict[int, tuple[object, dict[str, _Change]]]
 """The changed attributes of each object, by its id. The object is kept, so that no other one gets that id."""
 
-type _Stale = dict[int, tuple[object, dict[str, set[str | None]]]]
-"""Each stale object by its id, with the functions and inputs of the skipped parts whose changes it lacks."""
-
 
 class StoredChanges(TypedDict):
     """What a checkpoint holds of its part's changes. It names an object by its position among the part's inputs."""
 
     numbers: list[tuple[int, str, object]]
-    """The object, the attribute and the value of each assigned number."""
+    """The object, the attribute and the value of each changed number or collection. A Decimal is a string."""
     stale: list[int] | None
     """The objects with other changes. None stands for all."""
 
@@ -51,7 +48,8 @@ class AttemptEffects:
     """What the parts of one attempt share."""
 
     changes: _Changes = field(default_factory=dict[int, tuple[object, dict[str, _Change]]])
-    stale: _Stale = field(default_factory=dict[int, tuple[object, dict[str, set[str | None]]]])
+    stale: dict[int, object] = field(default_factory=dict[int, object])
+    """The stale objects, by their ids."""
 
 
 class PartEffects:
@@ -78,7 +76,7 @@ class PartEffects:
     def record(self) -> StoredChanges | None:
         """Attributes the changes since `undone` to the part. Returns them, or None if there are none."""
         numbers: list[tuple[int, str, object]] = []
-        stale = set[int]()
+        stale, size = set[int](), 0
         for position, (owner, known) in enumerate(self._watched.values()):
             for name in sorted({*known, *getattr(owner, "__dict__", ())}):
                 before, at_start = known.get(name, (_MISSING, _MISSING))
@@ -87,30 +85,28 @@ class PartEffects:
                 _, changes = self._changes.setdefault(id(owner), (owner, {}))
                 changes[name] = _Change(before, self._snapshot(value))
                 if type(value) in _NUMBERS:
-                    numbers.append((position, name, value))
+                    numbers.append((position, name, _to_json(value)))
+                elif type(value) is type(at_start) and _holds_numbers(value):
+                    numbers.append((position, name, _to_json(value)))
+                    size += len(value)
                 else:
                     stale.add(position)
-        if len(numbers) + len(stale) > _STORED_CHANGES_MAX:
+        if len(numbers) + len(stale) + size > _STORED_CHANGES_MAX:
             return StoredChanges(numbers=[], stale=None)
         return StoredChanges(numbers=numbers, stale=sorted(stale)) if numbers or stale else None
 
-    def restore(self, stored: StoredChanges, function: str, inputs: str | None) -> None:
+    def restore(self, stored: StoredChanges) -> None:
         """Repeats the changes of a skipped part. Its inputs must equal those of the attempt that has stored them."""
         owners = [owner for owner, _ in self._watched.values()]
         for position, name, value in stored["numbers"]:
-            object.__setattr__(owners[position], name, value)
+            _assign(owners[position], name, value)
         self.record()
         stale = owners if stored["stale"] is None else [owners[position] for position in stored["stale"]]
-        for owner in stale:
-            _, skipped = self._stale.setdefault(id(owner), (owner, {}))
-            skipped.setdefault(function, set()).add(inputs)
+        self._stale.update((id(owner), owner) for owner in stale)
 
-    def stale_class(self, function: str, inputs: str | None) -> type | None:
-        """Returns the class of a stale object among the part's inputs, unless the part only continues its loop."""
-        for owner, skipped in (self._stale[key] for key in self._watched if key in self._stale):
-            if skipped.keys() != {function} or inputs in skipped[function]:
-                return type(owner)
-        return None
+    def stale_class(self) -> type | None:
+        """Returns the class of a stale object among the part's inputs, if there is one."""
+        return next((type(owner) for owner, _ in self._watched.values() if id(owner) in self._stale), None)
 
     def _snapshot(self, value: Any, depth: int = 0) -> Any:
         if depth == _DEPTH_MAX or id(value) in self._shared or type(value) not in _CONTAINERS:
@@ -124,7 +120,38 @@ class PartEffects:
         return copied
 
 
-def _read(owner: object, name: str) -> object:
+def _holds_numbers(value: Any) -> bool:
+    """Whether this is a list of numbers, or a dict from strings to numbers."""
+    if type(value) not in _CONTAINERS or type(value) is set:
+        return False
+    keys, items = ((), value) if type(value) is list else (value.keys(), value.values())
+    return all(type(key) is str for key in keys) and all(type(item) in _NUMBERS for item in items)
+
+
+def _to_json(value: Any) -> object:
+    if type(value) in _NUMBERS:
+        return str(value) if type(value) is Decimal else value
+    return list(map(_to_json, value)) if type(value) is list else {key: _to_json(item) for key, item in value.items()}
+
+
+def _number(stored: object) -> object:
+    return Decimal(stored) if isinstance(stored, str) else stored
+
+
+def _assign(owner: object, name: str, stored: Any) -> None:
+    """Changes a collection in place, so that it keeps its class and its aliases. A stale object may lack it."""
+    current = _read(owner, name)
+    if type(stored) not in (list, dict):
+        object.__setattr__(owner, name, _number(stored))
+    elif type(stored) is list and type(current) is list:
+        current[:] = map(_number, stored)
+    elif type(stored) is dict and isinstance(current, dict):
+        current.clear()
+        for key, item in stored.items():
+            current[key] = _number(item)
+
+
+def _read(owner: object, name: str) -> Any:
     """A property could run any code, so it prefers the object's dict."""
     own = getattr(owner, "__dict__", {})
     return own[name] if name in own else getattr(owner, name, _MISSING)

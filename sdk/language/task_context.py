@@ -165,8 +165,8 @@ class TaskContext:
         A key may come first: `checkpoint(call.id, run_tool, call)`. It must be unique within the task. A part without a
         key is recognised by its function and its inputs. A retry fails if the task has changed those.
 
-        A retry restores the numbers that a skipped part has assigned to attributes, such as an offset. After any other
-        change of an object, a further part on it needs a key, unless it calls the same function with other arguments.
+        A retry restores the numbers that a skipped part has changed in attributes, such as an offset, and after any
+        other change of an object it fails instead of running a further part without a key on that object.
 
         Raises WorkerError if the attempt is over, or if a part cannot be recognised. A task should not catch that.
         """

@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 import threading
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
@@ -445,6 +446,42 @@ def test_a_retry_continues_from_the_offset_that_a_skipped_part_has_set(way):
     assert Attempts(body).results == ["ab", "abcd"] and done == list("abcd")
 
 
+class Ledger:
+    def __init__(self):
+        self.total, self.amounts, self.counts = Decimal(0), [], Counter()
+
+    def book(self, page) -> str:
+        self.total += Decimal("1.50")
+        self.amounts.append(self.total)
+        self.counts["booked"] += 1
+        return post(page)
+
+
+def test_a_retry_restores_decimals_and_the_numbers_in_lists_and_dicts():
+    def body(save, attempt):
+        ledger = Ledger()
+        amounts = ledger.amounts
+        for page in "abc" if attempt else "ab":
+            save(ledger.book, page)
+        return repr((ledger.total, amounts, ledger.counts))
+
+    totals = [Decimal("1.50"), Decimal("3.00"), Decimal("4.50")]
+    assert Attempts(body).results[-1] == repr((totals[-1], totals, Counter(booked=3))) and done == list("abc")
+
+
+def test_a_retry_skips_the_parts_that_have_made_and_filled_a_list():
+    class Log:
+        def fetch(self, page) -> str:
+            self.sizes = [*getattr(self, "sizes", ()), len(page)]
+            return post(page)
+
+    def body(save, attempt):
+        log = Log()
+        return [save(log.fetch, page) for page in "ab"]
+
+    assert Attempts(body).results == [done, done] and done == ["a", "b"]
+
+
 def uploading(last_part):
     def body(save, attempt):
         upload = Upload()
@@ -454,29 +491,19 @@ def uploading(last_part):
     return Attempts(body)
 
 
-def test_a_retry_runs_no_part_on_an_object_that_lacks_another_change():
-    attempts = uploading(lambda save, upload: save(upload.complete))
-    with pytest.raises(RunFailed, match="Upload.complete would get its Upload without the changes"):
+@pytest.mark.parametrize(
+    "way", [lambda save, upload: save(upload.complete), lambda save, upload: save(upload.send, "c")]
+)
+def test_a_retry_runs_no_part_on_an_object_that_lacks_another_change(way):
+    attempts = uploading(way)
+    with pytest.raises(RunFailed, match="would get its Upload without the changes"):
         _ = attempts.run.result
     assert done == ["a", "b"]
     assert not any(b"secret" in value for value in attempts.cluster.engine.view.pairs.values())
 
 
-def test_it_does_not_repeat_a_call_that_only_such_a_change_tells_apart():
-    with pytest.raises(RunFailed, match="Upload.send would get its Upload without the changes"):
-        _ = uploading(lambda save, upload: save(upload.send, "b")).run.result
-    assert done == ["a", "b"]
-
-
-@pytest.mark.parametrize(
-    "way",
-    [
-        lambda save, upload: save(upload.send, "c"),
-        lambda save, upload: save("c", upload.send, "c"),
-        lambda save, _: save(post, "c"),
-    ],
-)
-def test_it_continues_the_loop_and_runs_a_part_with_a_key_or_without_that_object(way):
+@pytest.mark.parametrize("way", [lambda save, upload: save("c", upload.send, "c"), lambda save, _: save(post, "c")])
+def test_it_runs_a_part_with_a_key_or_without_that_object(way):
     assert uploading(way).results == [["a", "b"], "c"] and done == list("abc")
 
 
