@@ -17,6 +17,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.forms import GUEST
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import ANONYMOUS
+from konik.sdk.values.codec.classes import FINAL_KEY
 from konik.sdk.values.conversion import as_plain
 from konik.sdk.values.narrowing import is_dict, is_list
 
@@ -31,7 +32,7 @@ _UNITS = (("days", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
 
 
 def in_full(value: VariableValue) -> str:
-    """Formats a value without losing anything: a string, a time or an id as it is, and everything else as JSON."""
+    """Formats a value without shortening it: a string, a time or an id as it is, and everything else as JSON."""
     if value.WhichOneof("value") is None:
         return ""
     found = as_plain(value)
@@ -42,7 +43,7 @@ def in_full(value: VariableValue) -> str:
 
 def as_json(value: object) -> str:
     """Formats what `as_plain` returns as JSON."""
-    return printable_json(json.dumps(_with_string_keys(value), default=_as_string, ensure_ascii=False))
+    return printable_json(json.dumps(_for_readers(value), default=_as_string, ensure_ascii=False))
 
 
 def _as_string(value: object) -> str:
@@ -57,14 +58,20 @@ def _as_string(value: object) -> str:
             return str(value)
 
 
-def _with_string_keys(value: Any) -> Any:
-    """A map may have times or bytes as keys, which `json.dumps` refuses."""
+def _for_readers(value: Any) -> Any:
+    """Drops the marks of final records, and turns times and bytes as keys into strings, as `json.dumps` requires."""
     if is_dict(value):
         return {
-            key if isinstance(key, int | float) else _as_string(key): _with_string_keys(item)
+            key if isinstance(key, int | float) else _as_string(key): _for_readers(item)
             for key, item in value.items()
+            if not _is_final_mark(key, item)
         }
-    return [_with_string_keys(item) for item in value] if is_list(value) else value
+    return [_for_readers(item) for item in value] if is_list(value) else value
+
+
+def _is_final_mark(key: object, item: object) -> bool:
+    """Whether the entry only tells a record's receiver to restore the fields. The SDK writes True, and a run "run"."""
+    return key == FINAL_KEY and (item is True or item == "run")
 
 
 def shown(value: VariableValue) -> str:

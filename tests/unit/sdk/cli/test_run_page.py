@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
@@ -209,3 +210,42 @@ def test_a_held_failure_whose_call_no_rescue_repeats_is_told_to_rewind(flow):
     advice = " ".join(sections(page_of(cluster, cluster.start(flow)))[-1])
     assert "It holds this failure" in advice
     assert ("a rescue would not call that task. `konik rewind" in advice) == (flow is mail_as_completed)
+
+
+@dataclass
+class Payment:
+    id: str
+
+    def __post_init__(self):
+        self.id = f"R-{self.id}"
+
+
+@task
+def capture(payment: Payment) -> Payment:
+    return payment
+
+
+@workflow
+def settle(payment: Payment) -> list[Payment]:
+    return [capture(payment), Payment("b")]
+
+
+def test_the_mark_of_a_final_record_is_printed_only_in_raw_messages(monkeypatch):
+    cluster = connect(monkeypatch, Cluster(settle))
+    run = cluster.start(settle.options(id="run"), Payment("a"))
+    assert "$final" in run.read().thread_runs[0].output.json_arr
+
+    result = '[{"id": "R-a"}, {"id": "R-b"}]'
+    assert konik("result", "run").stdout == f"{result}\n"
+    page = konik("show", "run").stdout
+    assert f"It has returned {result}" in page and "$final" not in page
+    assert "$final" in konik("show", "run", "-o", "json").stdout
+
+
+def test_a_rerun_sends_the_mark_again(monkeypatch):
+    connect(monkeypatch, Cluster(capture)).start(capture.options(id="job"), Payment("a"))
+    assert konik("rerun", "-y", "job", "--wait").stdout.splitlines()[-1] == '{"id": "R-a"}'
+
+
+def test_a_key_that_only_has_the_name_of_the_mark_is_printed():
+    assert shown(to_value({"$final": 1})) == '{"$final": 1}'
