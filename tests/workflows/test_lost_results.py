@@ -144,11 +144,36 @@ def test_an_operator_supplies_the_result(monkeypatch):
     assert "amount" in konik("rescue", "-y", "run", "--result", '{"amount": []}', code=1).stderr
     assert run.is_held
     konik("rescue", "-y", "run", "--result", '{"amount": 19.90}', "--reason", "seen at the bank")
-    assert "seen at the bank" in konik("show", "run").stdout
+    page = konik("show", "run").stdout
+    assert "seen at the bank" in page and "(the result is lost)" not in page
     assert "not held at a lost result" in konik("rescue", "-y", "run", "--result", '{"amount": 1}', code=2).stderr
     assert cluster.migrate(reading).stayed == 0
     cluster.skip(DAY)
     assert (str(run.result), len(keys)) == ("19.90", 1)
+
+
+def test_a_supplied_result_that_is_not_json_names_the_option(monkeypatch):
+    cluster, run = started(reading)
+    connect(monkeypatch, cluster)
+    message = konik("rescue", "-y", "run", "--result", "ch_17", code=2).stderr
+    assert "--result: invalid JSON" in message and """--result '"text"'""" in message and run.is_held
+
+
+@pytest.mark.parametrize("is_too_large", [False, True])
+def test_the_advice_fits_the_cause_and_offers_no_skip(monkeypatch, is_too_large):
+    @workflow
+    def measuring() -> int:
+        return len(export())
+
+    connect(monkeypatch, started(measuring if is_too_large else reading)[0])
+    page = konik("show", "run").stdout
+    assert "runs the task again, with the same idempotency key" in page and "--skip" not in page
+    assert ("If a value is too large" in page) == is_too_large
+
+
+def test_an_ignored_result_is_shown_as_lost(monkeypatch):
+    connect(monkeypatch, started(ignoring)[0])
+    assert "(the result is lost)" in konik("show", "run").stdout
 
 
 def test_a_supplied_result_must_not_be_plain_where_the_code_reads_an_envelope(monkeypatch, request):

@@ -1,6 +1,7 @@
 """A task's result can gain a member of an enum or a union. A run of older code that gets one is held."""
 
 import asyncio
+import re
 from datetime import timedelta
 
 import pytest
@@ -9,6 +10,7 @@ from konik.sdk import AlreadyExists, DeployError, workflow
 from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
+from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.shop import release
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*have the same JSON")
@@ -100,6 +102,19 @@ def test_a_run_that_gets_the_member_is_held_until_it_is_migrated(tmp_path, chang
     assert cluster.migrate(new.check).moved == 1
     assert run.result == repr(new.load(True))
     assert cluster.calls == [("load", False), ("load", True)]
+
+
+def test_the_advice_is_the_migration_and_no_rescue(tmp_path, monkeypatch):
+    old, new = releases(tmp_path, *CHANGES["enum"])
+    cluster = connect(monkeypatch, Cluster(old.check))
+    run = cluster.start(old.check.options(id="run"), True)
+    cluster.deploy(new.check)
+    cluster.skip(DAY)
+
+    advice = konik("show", "run").stdout.partition("It holds this failure")[2]
+    assert re.findall(r"`konik (\w+)", advice) == ["migrate", "deploy", "fail"]
+    konik("migrate", "-y", "run")
+    assert run.result == repr(new.load(True))
 
 
 def test_so_is_a_run_of_a_stored_program(tmp_path):

@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.inputs.documents import parse_json
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import (
@@ -156,6 +157,8 @@ def rescue(
         raise UsageError("--compensations repeats all that have failed, so it takes neither --skip nor --thread")
     if result is not None and (skip or compensations or consents):
         raise UsageError("--result continues after the step, so it takes none of --skip, --compensations and --accept")
+    if result is not None:
+        _require_json(result)
     request = RescueThreadRunRequest(
         wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip, reason=reason
     )
@@ -173,6 +176,14 @@ def rescue(
     ask_cluster(server, certificates, send)
     if compensations:
         typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
+
+
+def _require_json(result: str) -> None:
+    """The cluster's refusal would name a request's body, and not the option."""
+    try:
+        parse_json(result)
+    except ValueError as error:
+        raise UsageError(f"""--result: {error}. A string needs double quotes, as in --result '"text"'""") from None
 
 
 async def _supply(client: Client, run: WfRun, thread: int, json: str, reason: str) -> None:

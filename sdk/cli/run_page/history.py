@@ -90,9 +90,16 @@ def is_program(step: NodeRun) -> bool:
 
 def has_lost_result(step: NodeRun) -> bool:
     """Whether the run is held at this call, because its code reads a result that could not be sent."""
-    if not is_held(step) or not step.task.HasField("task_run_id"):
-        return False
-    return step.failures[-1].classes[:1] == ["UnreadableResult"]
+    return step.task.HasField("task_run_id") and _holds_unreadable_result(step)
+
+
+def has_newer_result(step: NodeRun) -> bool:
+    """Whether the run is held in this code, because a task's result has a member that the code does not know."""
+    return is_program(step) and _holds_unreadable_result(step)
+
+
+def _holds_unreadable_result(step: NodeRun) -> bool:
+    return is_held(step) and step.failures[-1].classes[:1] == ["UnreadableResult"]
 
 
 def is_held(step: NodeRun) -> bool:

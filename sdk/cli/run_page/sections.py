@@ -10,7 +10,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.sdk.cli.output import COLOURS
-from konik.sdk.cli.run_page.history import FAILED, as_written, has_lost_result, is_held, is_program
+from konik.sdk.cli.run_page.history import FAILED, as_written, has_lost_result, has_newer_result, is_held, is_program
 from konik.sdk.cli.run_page.page import CHILDREN_MAX, WAITS_MAX, Page
 from konik.sdk.cli.run_page.switches import past_switches, pending_switch
 from konik.sdk.cli.run_page.waits import child_form, explanation, last_error
@@ -186,21 +186,36 @@ def _advice(page: Page) -> list[str]:
 
 def _while_held(page: Page, step: NodeRun, id: str) -> list[str]:
     others = f", and {page.run.threads_held - 1:,} more in other branches" if page.run.threads_held > 1 else ""
+    return [
+        f"It holds this failure until {upcoming(step.hold.until)}{others}. It has not cleaned up yet.",
+        *_ways_to_continue(page, step, id),
+        f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",
+        *_by_cause(page),
+    ]
+
+
+def _ways_to_continue(page: Page, step: NodeRun, id: str) -> list[str]:
+    if has_newer_result(step):
+        return [
+            f"  `konik migrate {id}` moves it to the latest version, and does not repeat the task.",
+            "  If that version cannot read the result either, use `konik deploy FILE --migrate` instead.",
+        ]
+    if has_lost_result(step):  # The code reads the result, so the None of a skipped step would not serve it.
+        return [
+            f"  `konik rescue {id}` runs the task again, with the same idempotency key.",
+            f"  `konik rescue {id} --result JSON` continues with that result instead.",
+        ]
     is_code = is_program(step) or step.failures[-1].failure_name == "VAR_ERROR"
-    rescue = "runs the failed code again" if is_code else "repeats the step, and with --skip continues after it"
+    repeat = "repeats the step, and with --skip continues as if it had returned None"
     rewind = (
         "  The code has raised an earlier task's failure, as an `await` does, so a rescue would not call that task. "
         f"`konik rewind {id} --to STEP` repeats all calls from that step on."
     )
     return [
-        f"It holds this failure until {upcoming(step.hold.until)}{others}. It has not cleaned up yet.",
         *[f"  `konik set {id} NAME=VALUE` corrects an input or a variable, before a rescue."] * bool(page.variables),
-        f"  `konik rescue {id}` {rescue}.",
-        *[f"  `konik rescue {id} --result JSON` continues with that result instead."] * has_lost_result(step),
+        f"  `konik rescue {id}` {'runs the failed code again' if is_code else repeat}.",
         *[rewind] * (is_program(step) and "TaskFailed" in step.failures[-1].classes),
         *["  `konik deploy FILE --migrate` moves it to fixed code."] * is_code,
-        f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",
-        *_by_cause(page),
     ]
 
 
@@ -211,7 +226,9 @@ def _by_cause(page: Page) -> list[str]:
 def _after_limit(page: Page) -> list[str]:
     """All limits share one exception class, so the advice is conditional, and follows the kind of the step."""
     step = NodeRun() if page.origin is None else page.origin.step
-    if not has_lost_result(step) and not any("LimitExceeded" in each.classes for each in step.failures[-1:]):
+    task = None if page.origin_step is None else page.origin_step.task
+    has_large_result = has_lost_result(step) and task is not None and task.attempts[-1].error.is_too_large
+    if not has_large_result and not any("LimitExceeded" in each.classes for each in step.failures[-1:]):
         return []
     if step.HasField("task") or step.HasField("exit"):
         return [

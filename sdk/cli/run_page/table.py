@@ -138,8 +138,11 @@ def _result(step: Step, run: WfRun) -> str:
     if node_run.start_multiple_threads.HasField("group"):
         group = node_run.start_multiple_threads.group
         return f"{group.completed:,} of {group.count:,} completed"
+    if step.task is not None and node_run.status == COMPLETED:
+        attempt = step.task.attempts[-1]
+        return "(the result is lost)" if attempt.error.is_result_lost else shown(attempt.output)
     if step.task is not None:
-        return shown(step.task.attempts[-1].output) if node_run.status == COMPLETED else last_error(step.task, run)
+        return last_error(step.task, run)
     if step.content is not None:
         return shown(step.content)
     if step.form is not None and node_run.status == COMPLETED:
