@@ -9,7 +9,7 @@ const LINE_LENGTH = 48;
 const WHOLE_LENGTH_MAX = 500_000;
 const EXCERPT_LENGTH = 2_000;
 
-/** A value as JSON, whose numbers keep their digits. `Number` converts one. */
+/** A value as JSON for a reader, whose numbers keep their digits. To send a value again, use `documentOf`. */
 export function plain(value?: VariableValue): Json {
   if (value?.struct) {
     const fields = Object.entries(value.struct.struct?.fields ?? {});
@@ -18,7 +18,15 @@ export function plain(value?: VariableValue): Json {
   if (value?.array) return (value.array.items ?? []).map(plain);
   if (value?.map)
     return Object.fromEntries((value.map.entries ?? []).map((entry) => [text(plain(entry.key)), plain(entry.value)]));
-  return documentOf(value);
+  return withoutFinalMarks(documentOf(value));
+}
+
+/** The key `$final` only tells a record's receiver to restore the fields. The SDK writes true, and a run "run". */
+function withoutFinalMarks(value: Json): Json {
+  if (Array.isArray(value)) return value.map(withoutFinalMarks);
+  if (!isObject(value)) return value;
+  const kept = Object.entries(value).filter(([key, item]) => !(key === "$final" && (item === true || item === "run")));
+  return Object.fromEntries(kept.map(([key, item]) => [key, withoutFinalMarks(item)]));
 }
 
 export function text(value: unknown): string {

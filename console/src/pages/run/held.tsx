@@ -20,6 +20,7 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
   const step = history.steps.find(isHeld);
   const [node, failure] = [step && nodeOf(spec, step), step?.failures?.at(-1)];
   const isCode = !!step?.entrypoint;
+  const hasLostResult = !!step?.task?.taskRunId && failure?.classes?.[0] === "UnreadableResult";
   const runDenial = useRunDenial(run.wfSpecId?.name);
   const retrial = useRetrial(isCode && count === 1 ? run : undefined);
   const where = [node && !isCode ? described(node) : "the workflow's code", step && itemOf(step, spec, history)];
@@ -34,6 +35,12 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
           <p>
             In {where.filter(Boolean).join(", ")}. The run is held until <Deadline of={step.hold?.until} />, and then
             fails.
+          </p>
+        )}
+        {hasLostResult && (
+          <p>
+            The task has done its work. Rescue runs it again, with the same idempotency key. To supply the result
+            instead, run <code>konik rescue RUN --result JSON</code>.
           </p>
         )}
         {count > 1 && <p>{count.toLocaleString()} branches are held.</p>}
