@@ -23,7 +23,7 @@ from konik.sdk.compiler.stored_generators import with_generators_moved
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.working_days import Calendar
 from konik.sdk.lazy_imports import globals_of
-from konik.sdk.source_files import Definition, definitions_of
+from konik.sdk.source_files import Definition, SourceLost, definitions_of, literal_defaults
 
 
 @dataclass(frozen=True)
@@ -124,9 +124,41 @@ def signature_of(function: Callable[..., Any]) -> inspect.Signature:
     return inspect.signature(function, annotation_format=Format.STRING)
 
 
-def own_signature_of(function: Callable[..., Any]) -> inspect.Signature:
-    """Like `signature_of`, and a wrapper has its own parameters."""
-    return inspect.signature(function, annotation_format=Format.STRING, follow_wrapped=False)
+def helper_signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """The signature of a helper or a method that the compiler translates. A wrapper has its own parameters.
+
+    A default that the function never reads is None, because it may be a secret, and a call would store it.
+    """
+    signature = inspect.signature(function, annotation_format=Format.STRING, follow_wrapped=False)
+    unread = _unread_parameters(getattr(function, "__func__", function))
+    parameters = [
+        parameter.replace(default=None) if name in unread and parameter.default is not parameter.empty else parameter
+        for name, parameter in signature.parameters.items()
+    ]
+    return signature.replace(parameters=parameters)
+
+
+def _unread_parameters(function: object) -> set[str]:
+    """The parameters that the code never reads. Those with a literal default are left out, since it is no secret."""
+    if not inspect.isfunction(function) or not (function.__defaults__ or function.__kwdefaults__):
+        return set()
+    with suppress(SourceLost):  # The translation of the body reports it.
+        if len(definitions := definitions_of(function)[1]) == 1:
+            return set(parameters_of(definitions[0])) - _names_read(definitions[0]) - literal_defaults(function)
+    return set()
+
+
+def _names_read(definition: Definition) -> set[str]:
+    """The names that the body reads, also in its nested scopes."""
+    names = set[str]()
+    for statement in body_of(definition):
+        for node in ast.walk(statement):
+            match node:
+                case ast.Name(name, ast.Load()) | ast.AugAssign(ast.Name(name)):
+                    names.add(name)
+                case _:
+                    pass
+    return names
 
 
 def body_of(definition: Definition) -> list[ast.stmt]:

@@ -4,9 +4,11 @@
     settings.needs_approval(euros)      Settings(password=None, approval_from=100).needs_approval(euros)
 
 An unread item or field becomes None, so a collection keeps its length and its keys. A class that only such constants
-have loses its defaults, which may be secrets too, as in `password: str = os.environ["PASSWORD"]`.
+have loses its defaults, which may be secrets too, as in `password: str = os.environ["PASSWORD"]`. A
+method loses the default of a parameter that every call passes.
 """
 
+from collections import defaultdict
 from collections.abc import Hashable, Iterator, Set
 from contextlib import suppress
 
@@ -20,7 +22,7 @@ from konik.sdk.values.records import is_record, library_of, record_of
 
 
 def remove(to: Translator) -> None:
-    """Changes the constants and the class table, and fills `Module.read_parts` and `Module.without_defaults`."""
+    """Changes the constants, methods and class table, and fills `Module.read_parts` and `Module.without_defaults`."""
     code: walker.Code = [[thread.body for thread in to.threads], to.module.functions]
     constants: list[ir.Constant] = []
     encoded: dict[int, tree.Expression] = {}
@@ -30,6 +32,7 @@ def remove(to: Translator) -> None:
             if (opened := _opened(node, to)) is not None:
                 encoded[id(node.value)] = node.code
                 node.code = opened
+    _remove_passed_defaults(code, to)  # `constants` still has them, so that their classes lose their defaults too.
     if not constants:
         return
     reads = PartReads(to, _made_by_runs(to))
@@ -45,6 +48,29 @@ def remove(to: Translator) -> None:
     of_constants = {kind for kind in to.module.class_ids if with_field_classes([kind], to) & kinds}
     to.module.without_defaults = of_constants - reads.exposed
     _remove_defaults(to)
+
+
+def _remove_passed_defaults(code: walker.Code, to: Translator) -> None:
+    """Removes the defaults of methods that no call needs. A literal stays, because it is no secret."""
+    calls = defaultdict[str, list[tree.MethodCall]](list)
+    for call in walker.find(code, tree.MethodCall):
+        calls[call.name].append(call)
+    functions = to.module.functions
+    needed = defaultdict[str, set[str]](set)
+    for entry in to.module.classes.values():
+        for name, id in (*entry.get("methods", {}).items(), *entry.get("properties", {}).items()):
+            parameters = functions[id].parameters
+            # The evaluator itself calls special methods and properties.
+            if name.startswith("__") or name in entry.get("properties", ()):
+                needed[id].update(parameters)
+            for call in calls[name]:
+                passed = 1 + sum(not isinstance(argument, tree.Star) for argument in call.arguments)
+                needed[id].update(set(parameters[passed:]).difference(call.keywords))
+    for id, function in functions.items():
+        kept = needed[id].union(to.module.literal_defaults.get(id, ()))
+        if not function.defaults.keys() <= kept:
+            defaults = {name: default for name, default in function.defaults.items() if name in kept}
+            functions[id] = tree.FunctionDefinition(function.parameters, function.body, defaults)
 
 
 def _opened(constant: ir.Constant, to: Translator) -> tree.Restore | None:

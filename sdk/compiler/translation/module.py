@@ -77,6 +77,8 @@ class Module:
         self.functions: dict[str, tree.FunctionDefinition] = {}
         self.mutated: dict[str, set[str]] = {}
         """For each function, the parameters whose objects it changes."""
+        self.literal_defaults: dict[str, set[str]] = {}
+        """For the function of each method, the parameters whose defaults are written as literals."""
         self.result_types: dict[str, Annotation] = {}
         """For each function, the plain class of its results, if they have one."""
         self.dropped_logs: set[str] = set()

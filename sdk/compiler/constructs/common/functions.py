@@ -26,8 +26,8 @@ from konik.sdk.compiler.source import (
     Source,
     bindings_of,
     body_of,
+    helper_signature_of,
     is_wrapper,
-    own_signature_of,
     own_source_of,
     parameters_of,
     source_of,
@@ -105,7 +105,7 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
 def _call_wrapper(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     """The annotations of a wrapper are those of the function that it wraps, so they do not count here."""
     to.require_thread()
-    signature = own_signature_of(source.function)
+    signature = helper_signature_of(source.function)
     given = saved(arguments, to)
     bound = bind(signature, given, node, to)
     return _inline(source, bound, {}, node, to, forwarded_arguments.of_wrapper(source.tree, signature, given))
@@ -113,7 +113,7 @@ def _call_wrapper(source: Source, arguments: Arguments, node: ast.AST, to: Trans
 
 def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     function, hints = source.function, hints_of(source.function)
-    bound = bind(own_signature_of(function), arguments, node, to)
+    bound = bind(helper_signature_of(function), arguments, node, to)
     for name in (name for name in bound if stored_functions.is_variable(name, function, to)):
         bound[name] = tables.storable(bound[name], node, to)
     for name, operand in bound.items():
@@ -219,7 +219,7 @@ def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to
 
 def inline(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     """Inlines a call, whether or not the function has steps."""
-    bound = bind(own_signature_of(source.function), arguments, node, to)
+    bound = bind(helper_signature_of(source.function), arguments, node, to)
     return _inline(source, bound, hints_of(source.function) | {"return": None}, node, to)
 
 

@@ -63,7 +63,7 @@ from konik.sdk.compiler.constructs.steps import (
 )
 from konik.sdk.compiler.effects import MUTATORS
 from konik.sdk.compiler.library import equivalent_of, is_named, operations, paths
-from konik.sdk.compiler.source import own_signature_of, parameters_of, signature_of
+from konik.sdk.compiler.source import helper_signature_of, parameters_of, signature_of
 from konik.sdk.compiler.translation import environment, secret_constants
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, type_of
@@ -167,7 +167,7 @@ def _call_with_instance(instance: Operand, method: Any, node: ast.Call, to: Tran
         return Known(None)
     if is_unpacking(node, to):
         saved = to.save(instance)
-        arguments = arguments_for(own_signature_of(types.MethodType(method, object())), node, to)
+        arguments = arguments_for(helper_signature_of(types.MethodType(method, object())), node, to)
         arguments.positional.insert(0, saved)
     else:
         arguments = arguments_of(node, to, before=[instance])
@@ -289,7 +289,7 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
     if isinstance(called, types.FunctionType) and called.__module__ == paths.__name__:
         return _path_function(called, node, to)
     if isinstance(function, types.FunctionType) and functions.is_users(function, to):
-        arguments = arguments_for(own_signature_of(typing.cast(Any, called)), node, to)
+        arguments = arguments_for(helper_signature_of(typing.cast(Any, called)), node, to)
         # A bound method passes its object as the first argument.
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)

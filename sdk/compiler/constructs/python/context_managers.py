@@ -17,7 +17,7 @@ from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_fo
 from konik.sdk.compiler.constructs.python import plain_classes, statements
 from konik.sdk.compiler.constructs.python.operators import truth
 from konik.sdk.compiler.constructs.steps.deadlines import cleanup_after
-from konik.sdk.compiler.source import Source, parameters_of, signature_of
+from konik.sdk.compiler.source import Source, helper_signature_of, parameters_of
 from konik.sdk.compiler.translation.operands import NONE, Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import NO_GENERATORS, Translator, expression
 from konik.sdk.compiler.types import class_of
@@ -121,7 +121,8 @@ def _generator_block(
     generator: FunctionType, call: ast.Call, node: With, enter: Callable[[Operand], None], to: Translator
 ) -> None:
     to.require_thread()
-    arguments, source = arguments_for(signature_of(generator), call, to), functions.source_at(generator, call, to)
+    arguments = arguments_for(helper_signature_of(generator), call, to)
+    source = functions.source_at(generator, call, to)
     pause, is_last = _only_yield(source, call, to)
     # Python resumes the generator after such a jump, and the inlined code would skip the rest of it.
     for jump in () if is_last else _jumps(node.body):

@@ -20,7 +20,7 @@ from konik.sdk.compiler.constructs.common.functions import function_id, is_users
 from konik.sdk.compiler.constructs.python import initializers, plain_classes, reflection, sequences
 from konik.sdk.compiler.constructs.python.options import Options, add_default, is_assigned_by
 from konik.sdk.compiler.ir import Variable
-from konik.sdk.compiler.source import parameters_of, signature_of, source_of
+from konik.sdk.compiler.source import helper_signature_of, parameters_of, source_of
 from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class, own_members
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import MemberUse, Translator
@@ -30,7 +30,7 @@ from konik.sdk.language.primitives import Failure
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.released_bytecode import all_names_in
-from konik.sdk.source_files import SourceLost
+from konik.sdk.source_files import SourceLost, literal_defaults
 from konik.sdk.values.records import is_record, record_of
 
 _Adder = Callable[[type, str, Translator], None]
@@ -257,17 +257,19 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
             "the variable with its class, or make the method a function"
         )
     entry = to.module.functions[id]
-    optional = [each for each in signature_of(function).parameters.values() if each.default is not each.empty]
+    optional = [each for each in helper_signature_of(function).parameters.values() if each.default is not each.empty]
     try:
         defaults = {each.name: to.module.constant(each.default) for each in optional}
     except NotData as error:
         problem = f"a default of {function.__qualname__} is {error}, which a run cannot store"
         raise WorkflowError(f"{problem}. Use it in the method's body instead") from None
     to.module.functions[id] = tree.FunctionDefinition(entry.parameters, entry.body, defaults)
+    to.module.literal_defaults[id] = literal_defaults(function)
     if member is function:
         return id
     id += " of an instance"
     to.module.functions[id] = tree.FunctionDefinition(["%self", *entry.parameters], entry.body, defaults)
+    to.module.literal_defaults[id] = literal_defaults(function)
     return id
 
 
