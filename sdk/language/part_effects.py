@@ -15,6 +15,8 @@ from decimal import Decimal
 from types import NoneType
 from typing import Any, Final, NamedTuple, TypedDict
 
+from konik.sdk.values.narrowing import is_dict, is_list
+
 _DEPTH_MAX: Final = 3
 """Changes are noticed in this many levels of lists and dicts. A deeper one counts as the task's own."""
 _STORED_CHANGES_MAX: Final = 200
@@ -86,9 +88,9 @@ class PartEffects:
                 changes[name] = _Change(before, self._snapshot(value))
                 if type(value) in _NUMBERS:
                     numbers.append((position, name, _to_json(value)))
-                elif type(value) is type(at_start) and _holds_numbers(value):
-                    numbers.append((position, name, _to_json(value)))
+                elif _holds_numbers(value, like=at_start):
                     size += len(value)
+                    numbers.append((position, name, _to_json(value)))
                 else:
                     stale.add(position)
         if len(numbers) + len(stale) + size > _STORED_CHANGES_MAX:
@@ -120,12 +122,13 @@ class PartEffects:
         return copied
 
 
-def _holds_numbers(value: Any) -> bool:
-    """Whether this is a list of numbers, or a dict from strings to numbers."""
-    if type(value) not in _CONTAINERS or type(value) is set:
+def _holds_numbers(value: Any, like: object) -> bool:
+    """Whether this is a list of numbers, or a dict from strings to numbers, and has the class of `like`."""
+    if type(value) is not type(like) or type(value) not in _CONTAINERS:
         return False
-    keys, items = ((), value) if type(value) is list else (value.keys(), value.values())
-    return all(type(key) is str for key in keys) and all(type(item) in _NUMBERS for item in items)
+    if is_dict(value):
+        return all(type(key) is str and type(item) in _NUMBERS for key, item in value.items())
+    return is_list(value) and all(type(item) in _NUMBERS for item in value)
 
 
 def _to_json(value: Any) -> object:

@@ -4,8 +4,8 @@
     settings.needs_approval(euros)      Settings(password=None, approval_from=100).needs_approval(euros)
 
 An unread item or field becomes None, so a collection keeps its length and its keys. A class that only such constants
-have loses its defaults, which may be secrets too, as in `password: str = os.environ["PASSWORD"]`. A
-method loses the default of a parameter that every call passes.
+have loses its defaults, which may be secrets too, as in `password: str = os.environ["PASSWORD"]`. A method loses the
+default of a parameter that every call passes.
 """
 
 from collections import defaultdict
