@@ -80,6 +80,7 @@ class RealCluster:
     """One run's view of real nodes, with the methods of `OnePartition` that the stimuli use."""
 
     limits = {"INTERRUPT_HANDLERS_MAX": limits.INTERRUPT_HANDLERS_MAX}
+    loses_results = False
 
     def __init__(self, client, worker, program, run_id):
         self._client, self._worker, self._program = client, worker, program
