@@ -17,7 +17,7 @@ ALLOWED = {
     # A library reports the case only in its text.
     "json_messages._without_values",
     "runtime._on_unhandled_exception",
-    "json_text._problem",
+    "json_text._decode_error",
     "pool._is_worth_logging",
     "stand_ins._blank",
     "buckets.upload",
