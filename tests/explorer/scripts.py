@@ -111,12 +111,13 @@ def play(text):
 
 @lru_cache(maxsize=64)
 def _space(workflow, cluster):
-    return Space(_program(workflow), cluster)
+    is_changed = issubclass(cluster, failure_holds.Holding)
+    return Space(Program(workflow) if is_changed else _program(workflow), cluster)
 
 
 @lru_cache(maxsize=64)
 def _program(workflow):
-    """Each kind of cluster gets the same compiled workflows."""
+    """The kinds of cluster that do not change the compiled workflows share them."""
     return Program(workflow)
 
 
