@@ -218,9 +218,13 @@ class PartReads:
             else:  # A negative index now counts from another end.
                 self._add(container.parts[_UNKNOWN], values.union(*container.parts.values()))
 
-    def _print(self, values: _Values, is_repr: bool, enclosing: tuple[Container, ...] = ()) -> _Values:
-        """Follows `str` or `repr`, which read only what the class shows."""
-        for container in [each for each in values if isinstance(each, Container) and each not in enclosing]:
+    def _print(self, values: _Values, is_repr: bool, seen: set[tuple[Container, bool]] | None = None) -> _Values:
+        """Follows `str` or `repr`, which read only what the class shows. Each container is followed once."""
+        seen = set() if seen is None else seen
+        for container in [each for each in values if isinstance(each, Container)]:
+            if (container, is_repr) in seen:
+                continue
+            seen.add((container, is_repr))
             entry = self._to.module.entry(container.kind) if container.kind in self._to.module.class_ids else {}
             methods = entry.get("methods", {})
             # A model's `str` lists its fields without calling its `repr`.
@@ -229,9 +233,9 @@ class PartReads:
             if (own := methods.get("__repr__" if uses_repr else "__str__")) is not None:
                 self._escape(self._call(own, [{container}], {}))
             elif container.kind in (list, dict):
-                self._print(self._read(container, {_UNKNOWN}), True, (*enclosing, container))
+                self._print(self._read(container, {_UNKNOWN}), True, seen)
             elif shown and shown <= container.parts.keys():
-                self._print(self._read(container, shown), True, (*enclosing, container))
+                self._print(self._read(container, shown), True, seen)
             else:
                 self._escape([container])
         return {_UNKNOWN}

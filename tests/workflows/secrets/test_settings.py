@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from tests.samples import sample
-from tests.workflows.python import both_outcomes, load
+from tests.workflows.python import both_outcomes, load, module_of, same_as_python
 
 SECRET = "hunter2-of-production"
 
@@ -253,3 +253,10 @@ def test_settings_are_refused_as_the_default_of_an_input():
     source = source_of("return chosen.approval_from").replace("euros: int) -> Any", "chosen: Settings = settings)")
     with pytest.raises(WorkflowSyntaxError, match="the default of 'chosen' would be stored"):
         load(source, "with_settings").flow.compile()
+
+
+def test_printing_lists_that_may_hold_each_other_compiles():
+    """The analysis must not follow each of the paths between them, whose number is a factorial."""
+    nesting = "".join("    rows = [rows, LIMITS['low']]\n" for _ in range(30))
+    head = "from konik.sdk import workflow\nLIMITS = {'low': 1}\n@workflow\ndef flow() -> str:\n    rows = []\n"
+    same_as_python(module_of(f"{head}{nesting}    return str(rows)").flow)
