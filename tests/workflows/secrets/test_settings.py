@@ -257,6 +257,6 @@ def test_settings_are_refused_as_the_default_of_an_input():
 
 def test_printing_lists_that_may_hold_each_other_compiles():
     """The analysis must not follow each of the paths between them, whose number is a factorial."""
-    nesting = "".join("    rows = [rows, LIMITS['low']]\n" for _ in range(30))
-    head = "from konik.sdk import workflow\nLIMITS = {'low': 1}\n@workflow\ndef flow() -> str:\n    rows = []\n"
-    same_as_python(module_of(f"{head}{nesting}    return str(rows)").flow)
+    nesting = "".join("    rows = [rows, LIMITS[key]]\n" for _ in range(30))
+    head = "from konik.sdk import workflow\nLIMITS = {'low': 1}\n@workflow\ndef flow(key: str) -> str:\n    rows = []\n"
+    same_as_python(module_of(f"{head}{nesting}    return str(rows)").flow, "low")
