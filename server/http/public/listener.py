@@ -10,18 +10,28 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
+from konik.api.programs.http_routes import JsonRoute
+from konik.server.http import calls
 from konik.server.http.plain import dispatch
 from konik.server.http.public import guests, webhooks
 from konik.server.http.public.requests import PublicRequest, PublicServices
 
 PublicHandler = Callable[[PublicRequest], Awaitable[Response]]
 
+_HANDLERS: Final[list[tuple[JsonRoute, PublicHandler]]] = [*guests.ROUTES, (webhooks.DELIVER, webhooks.deliver)]
+_FOLDERS: Final = tuple({f"/{route.path.split('/')[1]}/".encode() for route, _ in _HANDLERS})
+
+
+async def _get_root(request: PublicRequest) -> Response:
+    """The default health check of many load balancers needs a 200 here. It reveals nothing about the cluster."""
+    return Response(headers=calls.HEADERS)
+
+
 ROUTES: Final = dispatch.RouteTable[PublicHandler](
-    [*guests.ROUTES, (webhooks.DELIVER, webhooks.deliver)],
+    [*_HANDLERS, (JsonRoute("GET", "/", (200,)), _get_root)],
     "this address serves only guests' forms and webhooks",
     is_strict=False,  # Mail services add parameters to a link.
 )
-_FOLDERS: Final = tuple({f"/{route.path.split('/')[1]}/".encode() for route, _ in ROUTES.handlers})
 
 
 class PublicRoutes:
