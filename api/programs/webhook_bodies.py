@@ -76,6 +76,8 @@ def excerpt_of(webhook: WebhookDef, body: bytes, github_event: str) -> DeliverWe
         selection = webhook.selections[number]
         request.excerpt.selection = selection.digest
         paths = [selection.route.key, *(condition.path for condition in selection.route.when)]
+        if webhook.signature == "stripe":
+            paths += webhook_routes.STRIPE_MODE_PATHS
         with suppress(_TooLarge, MemoryError):
             request.body = _compact(_with_scalars(_content(whole, selection), whole, paths))
             return request

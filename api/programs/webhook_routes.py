@@ -11,6 +11,8 @@ from konik.api.programs.tree import Json
 SIGNATURES: Final = ("standard", "stripe", "github")
 GITHUB_EVENT: Final = "X-GitHub-Event"
 PATH: Final = "/webhooks/{tenant}/{name}"
+STRIPE_MODE_PATHS: Final = ("livemode", "account")
+"""What `is_unasked_test` reads."""
 
 
 def at(document: Json, path: str) -> Json:
@@ -35,6 +37,16 @@ def wants(route: WebhookRoute, document: Json, github_event: str) -> bool:
         if not is_short or json.dumps(part) != condition.json:
             return False
     return github_event != "ping" or any(condition.path == GITHUB_EVENT for condition in route.when)
+
+
+def is_unasked_test(route: WebhookRoute, document: Json) -> bool:
+    """Whether a connected account of Stripe made the event in test mode, and the route does not name `livemode`.
+
+    Stripe sends such events to the live endpoint too, with its secret. An account's own test events go elsewhere.
+    """
+    livemode, account = (at(document, path) for path in STRIPE_MODE_PATHS)
+    names_mode = any(condition.path.rpartition(".")[2] == "livemode" for condition in route.when)
+    return livemode is False and isinstance(account, str) and not names_mode
 
 
 def overlap(routes: Sequence[WebhookRoute]) -> str | None:

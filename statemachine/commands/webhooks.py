@@ -4,6 +4,8 @@ The command only stores the delivery. Each later step is a transaction of its ow
 incident: the conversion in the delivery's home, and the event in the home of its key.
 """
 
+from typing import Final
+
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
@@ -27,6 +29,10 @@ from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, WEBHOOK_DELIVERIES, webhook_delivery_key
 from konik.statemachine.topology import routes
 
+_UNASKED_TEST: Final = (
+    'it is a test event of a connected account. To take such events, add "livemode": False to the `when` of its Webhook'
+)
+
 
 @command(
     "DeliverWebhook",
@@ -42,8 +48,11 @@ def deliver_webhook(context: Context, request: DeliverWebhookRequest) -> Webhook
     if not request.id:
         raise invalid("a delivery needs an id, by which its repetitions are recognised")
     webhook = webhooks.require(context, request.name)
-    if (route := Payload(context, request.body).route(webhook, request.github_event)) is None:
+    payload = Payload(context, request.body)
+    if (route := payload.route(webhook, request.github_event)) is None:
         return WebhookDelivery(webhook=webhook.name, state=WebhookDelivery.IGNORED)
+    if payload.is_unasked_test(webhook, route):
+        return WebhookDelivery(webhook=webhook.name, state=WebhookDelivery.IGNORED, error=_UNASKED_TEST)
     id = routes.delivery_id(request)
     known = webhook_deliveries.find(context, id)
     if not request.is_signed:
@@ -85,9 +94,12 @@ def _on_stored(context: Context, id: WfRunId) -> None:
 def _send(context: Context, delivery: WebhookDelivery) -> None:
     """Reads the body by the current routes and types, which a deploy may have corrected. Raises Rejection."""
     payload = Payload(context, context.txn.get(webhook_deliveries.body_key(context, delivery)) or b"")
-    route = payload.route(webhooks.require(context, delivery.webhook), delivery.github_event)
+    webhook = webhooks.require(context, delivery.webhook)
+    route = payload.route(webhook, delivery.github_event)
     if route is None:
         raise failed_precondition("no route of the webhook wants this delivery any more")
+    if payload.is_unasked_test(webhook, route):
+        raise failed_precondition(_UNASKED_TEST)
     if delivery.HasField("excerpt"):
         _require_sufficient(context, delivery.excerpt, route)
     request = PutCorrelatedEventRequest(

@@ -46,6 +46,12 @@ class Payload:
             (route for route in webhook.routes if webhook_routes.wants(route, self._strict, github_event)), None
         )
 
+    def is_unasked_test(self, webhook: WebhookDef, route: WebhookRoute) -> bool:
+        """Whether it is a test event of Stripe that the route must not take."""
+        if not version.STRIPE_TEST_EVENTS.is_active(self._context.txn):
+            return False
+        return webhook.signature == "stripe" and webhook_routes.is_unasked_test(route, self._strict)
+
     def key(self, route: WebhookRoute) -> str:
         """Raises INVALID_ARGUMENT."""
         key = self._at(route.key)

@@ -19,7 +19,7 @@ from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.queries.webhook_payloads import selection_of
 from konik.statemachine.registry import Traits, query
-from konik.statemachine.rejection import not_found
+from konik.statemachine.rejection import Code, Rejection, not_found
 from konik.statemachine.runs.events import webhook_deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WEBHOOK_DEFS, webhook_def_key
@@ -71,11 +71,15 @@ def list_deliveries(reader: Reader, request: ListWebhooksRequest) -> WebhookDeli
     return fill(reader, request, WebhookDeliveryList(), wanted, pick=pick, at_least=PAGE_LOOKUPS_MIN)
 
 
-@query("GetWebhookDelivery", WfRunId, _READ, traits=Traits(filters_names=True))
+@query("GetWebhookDelivery", WfRunId, _READ, traits=Traits(filters_names=True, admits_webhook=True))
 def get_delivery(reader: Reader, request: WfRunId) -> WebhookDelivery:
     """Shows only the body of a failed delivery, and masks all of it, because it can have a secret anywhere."""
+    if not version.GITHUB_DELIVERY_IDS.is_active(reader.txn) and reader.identity.is_webhook:
+        raise Rejection(Code.PERMISSION_DENIED, "a webhook cannot read its deliveries until the cluster is upgraded")
     if (delivery := webhook_deliveries.find(reader, request)) is None:
         raise not_found("there is no such delivery; one that has reached a run is forgotten after 30 days")
+    if is_caller(reader, delivery.webhook):  # The listener needs to know only that it exists.
+        return WebhookDelivery(id=delivery.id)
     reader.require(_READ, delivery.event)
     if delivery.state == WebhookDelivery.FAILED:
         body = reader.txn.get(webhook_deliveries.body_key(reader, delivery)) or b""

@@ -627,6 +627,10 @@ QUICK_CONVERSIONS: Final = Change(9)
 """The conversion of a delivery counts no work for the parts that its type does not describe."""
 WEBHOOK_EXCERPTS: Final = Change(9)
 """A delivery can have only the selected parts of a body that is too large to store."""
+GITHUB_DELIVERY_IDS: Final = Change(9)
+"""A webhook can ask whether it has a delivery, so the listener can tell GitHub's events with equal bodies apart."""
+STRIPE_TEST_EVENTS: Final = Change(9)
+"""A test event of a connected account of Stripe matches only a route that names `livemode`."""
 RETENTION_PROGRESS: Final = Change(9)
 """A bulk job that applies a retention records the start time of the last run that it has passed."""
 LARGE_RUNS: Final = Change(9)

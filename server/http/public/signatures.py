@@ -13,6 +13,12 @@ TOLERANCE_SECONDS: Final = 300
 """That of the providers' libraries. A retry is signed again, with a new timestamp."""
 
 
+def challenge_response(key: bytes, challenge: str) -> str:
+    """Answers Standard Webhooks' endpoint verification. Its key is derived, so the answer can sign no delivery."""
+    verification_key = hmac.digest(key, b"wev-v1", "sha256")
+    return "v1," + b64encode(hmac.digest(verification_key, challenge.encode("latin-1"), "sha256")).decode()
+
+
 class SignatureCheck:
     """The signatures of one request."""
 
@@ -24,10 +30,11 @@ class SignatureCheck:
         """The delivery's id, if the signature covers one. GitHub signs neither its id nor a time."""
         signed = b""
         if scheme == "standard":
-            self.id = headers.get("webhook-id", "").encode("latin-1")
-            self._timestamp = headers.get("webhook-timestamp", "")
+            prefix = "webhook" if "webhook-signature" in headers else "svix"  # Svix differs only in these names.
+            self.id = headers.get(f"{prefix}-id", "").encode("latin-1")
+            self._timestamp = headers.get(f"{prefix}-timestamp", "")
             signed = self.id + b"." + self._timestamp.encode("latin-1") + b"."
-            self._given = re.findall(r"(?:^| )v1,(\S+)", headers.get("webhook-signature", "")) if self.id else []
+            self._given = re.findall(r"(?:^| )v1,(\S+)", headers.get(f"{prefix}-signature", "")) if self.id else []
         elif scheme == "stripe":
             items = [item.strip().partition("=") for item in headers.get("stripe-signature", "").split(",")]
             self._timestamp = next((value for name, _, value in items if name == "t"), "")

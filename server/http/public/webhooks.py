@@ -25,12 +25,13 @@ from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, no_content, success
 from konik.server.http.public import webhook_reader
 from konik.server.http.public.requests import PublicRequest
-from konik.server.http.public.signatures import SignatureCheck
+from konik.server.http.public.signatures import SignatureCheck, challenge_response
 from konik.statemachine import limits, version
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.rejection import Code, not_found
 from konik.statemachine.security.identity import CallerIdentity
 from konik.statemachine.storage.tables import webhook_def_key
+from konik.statemachine.topology.routes import delivery_id
 
 DELIVER: Final = JsonRoute("POST", webhook_routes.PATH, (200, 204))
 BODY_BYTES_MAX: Final = 25 << 20
@@ -46,13 +47,17 @@ async def deliver(request: PublicRequest) -> Response:
         raise not_found("there is no such webhook; `konik webhook list` has the addresses")
     webhook = found[0]
     try:
-        delivery = await _stored(request, webhook)
+        keys = _keys(request, webhook)
+        if webhook.signature == "standard" and "webhook-challenge" in request.request.headers:
+            return _challenge_answer(request, newest_key=keys[-1])
+        delivery = await _stored(request, webhook, keys)
     except ClientDisconnect:
         raise
     except Exception as error:
         return _refusal(serving, webhook, dispatch.problem_of(error))
     if delivery.state == WebhookDelivery.IGNORED:
-        serving.webhook_refusals.note(webhook.tenant, webhook.name, HTTPStatus.NO_CONTENT, "it matches no `when`")
+        reason = delivery.error or "it matches no `when`"
+        serving.webhook_refusals.note(webhook.tenant, webhook.name, HTTPStatus.NO_CONTENT, reason)
         return no_content()
     return success({"id": delivery.id.id, "repeated": delivery.is_repeated})
 
@@ -65,10 +70,22 @@ def _refusal(serving: Router, webhook: WebhookDef, problem: Problem) -> Response
     return problem.response()
 
 
-async def _stored(request: PublicRequest, webhook: WebhookDef) -> WebhookDelivery:
+def _keys(request: PublicRequest, webhook: WebhookDef) -> list[bytes]:
     keys, problem = webhook_secrets.read(request.services.settings.webhook_secrets, webhook)
     if not keys:
         raise Problem.of(Code.UNAVAILABLE, f"this node has no secret for the webhook: {problem}")
+    return keys
+
+
+def _challenge_answer(request: PublicRequest, newest_key: bytes) -> Response:
+    """A challenge is no delivery. Its specification asks for an answer even if the request's signature is wrong."""
+    answer = challenge_response(newest_key, request.request.headers["webhook-challenge"])
+    response = no_content()
+    response.headers["webhook-challenge-response"] = answer
+    return response
+
+
+async def _stored(request: PublicRequest, webhook: WebhookDef, keys: list[bytes]) -> WebhookDelivery:
     headers = request.request.headers
     signature = SignatureCheck(webhook.signature, keys, headers, time.time())
     github_event = headers.get("x-github-event", "") if webhook.signature == "github" else ""
@@ -88,8 +105,26 @@ async def _stored(request: PublicRequest, webhook: WebhookDef) -> WebhookDeliver
     if delivery is None:  # An unwanted body stays out of the log.
         return WebhookDelivery(state=WebhookDelivery.IGNORED)
     id = delivery.id or (sha256(signature.id) if signature.id else digest).hexdigest()
+    if webhook.signature == "github" and (guid := headers.get("x-github-delivery")):
+        id = await _github_id(exchange, webhook.name, guid, body_digest=id)
     delivery.MergeFrom(DeliverWebhookRequest(name=webhook.name, id=id, github_event=github_event, is_signed=True))
     return WebhookDelivery.FromString(await exchange.run("DeliverWebhook", delivery))
+
+
+async def _github_id(exchange: HttpExchange, name: str, guid: str, body_digest: str) -> str:
+    """Two events can have equal bodies. The GUID is unsigned, so it counts only together with the body.
+
+    Until GITHUB_DELIVERY_IDS is active, a delivery is stored under its body's digest, and that stays its id.
+    """
+    by_body = delivery_id(DeliverWebhookRequest(name=name, id=body_digest, is_signed=True))
+    try:
+        await exchange.ask("GetWebhookDelivery", by_body)
+    except Problem as problem:
+        if problem.result.code is Code.NOT_FOUND:
+            return sha256(f"{body_digest}.{guid}".encode()).hexdigest()
+        if problem.result.code is not Code.PERMISSION_DENIED:  # That is the answer until the version is active.
+            raise
+    return body_digest
 
 
 async def _whole(

@@ -98,7 +98,17 @@ def test_a_webhook_has_no_permission_although_the_cluster_is_open(kit):
         with suppress(Rejection):
             kit.engine.machine.authorise(name, "default", caller, b"")
             admitted.add(name)
-    assert admitted == {"DeliverWebhook", "ListWebhooks"}
+    assert admitted == {"DeliverWebhook", "GetWebhookDelivery", "ListWebhooks"}
+
+
+def test_a_webhook_learns_only_that_its_own_delivery_exists(kit):
+    kit.deliver(bank, payment(amount="many"))
+    (delivery,) = deliveries(kit.engine)
+    kit.engine.principal = CallerIdentity("webhook:bank", is_webhook=True).pack()
+    assert kit.engine.get("GetWebhookDelivery", delivery.id, pb.WebhookDelivery) == pb.WebhookDelivery(id=delivery.id)
+    kit.engine.principal = CallerIdentity("webhook:stripe", is_webhook=True).pack()
+    with pytest.raises(Refused, match="PERMISSION_DENIED"):
+        kit.engine.get("GetWebhookDelivery", delivery.id, pb.WebhookDelivery)
 
 
 def test_the_audit_trail_has_nothing_of_a_body(kit):

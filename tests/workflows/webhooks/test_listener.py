@@ -10,11 +10,13 @@ from urllib.parse import urlencode
 
 import httpx
 import pytest
+import standardwebhooks
 
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
 from konik.api.pb.webhooks_pb2 import ListWebhooksRequest, WebhookDef, WebhookList
 from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL, UNKNOWN_OUTCOME
 from konik.cluster.gateway.webhook_refusals import WebhookRefusals
+from konik.sdk import Event, Webhook, workflow
 from konik.server.http.capacity import UNLIMITED
 from konik.server.http.plain.responses import Problem
 from konik.server.http.plain.spool import UploadSpool
@@ -60,19 +62,25 @@ class Node(Gateway):
         self.asked += 1
         return self.refusal or await super().query(*arguments)
 
-    def send(self, name, body, headers, tenant="default"):
-        async def post():
+    def respond(self, method, path, body=None, headers=None):
+        async def request():
             async with httpx.AsyncClient(transport=httpx.ASGITransport(self._routes), base_url="http://node") as client:
-                return await client.post(f"/webhooks/{tenant}/{name}", content=body, headers=headers)
+                return await client.request(method, path, content=body, headers=headers)
 
-        return asyncio.run(post()).status_code
+        return asyncio.run(request())
+
+    def send(self, name, body, headers, tenant="default"):
+        return self.respond("POST", f"/webhooks/{tenant}/{name}", body, headers).status_code
 
     def refusals(self):
-        page = self.kit.engine.get("ListWebhooks", ListWebhooksRequest(name="bank"), WebhookList)
+        return [(refusal.status, refusal.count) for refusal in self.listed("bank").refusals]
+
+    def listed(self, name):
+        page = self.kit.engine.get("ListWebhooks", ListWebhooksRequest(name=name), WebhookList)
         (webhook,) = WebhookList.FromString(
             self.webhook_refusals.added_to("default", ok(page.SerializeToString())).body
         ).results
-        return [(refusal.status, refusal.count) for refusal in webhook.refusals]
+        return webhook
 
 
 @pytest.fixture
@@ -217,12 +225,84 @@ def test_githubs_documented_vector_is_verified_and_kept(node):
 
 
 @pytest.mark.parametrize("encode", [str, lambda text: urlencode({"payload": text})])
-def test_a_github_delivery_is_known_by_its_body(node, encode):
+def test_a_github_delivery_is_known_by_its_id_and_its_body(node, encode):
     body = encode(json.dumps({"number": "7 + ä", "pull_request": {"merged": True}}))
     assert [node.send("github", body, github(body, event)) for event in ("ping", "issues")] == [204, 204]
-    assert {node.send("github", body, github(body, "pull_request") | {"X-GitHub-Delivery": id}) for id in "ab"} == {200}
-    assert states(node.kit.engine, "github") == ["WAITING"]
+    assert [is_repeated(node, body, id) for id in "aaba"] == [False, True, False, True]
     assert is_stored(node.kit.engine, "7 + ä")
+    assert not is_repeated(node, body + " ", "a"), "the id is unsigned, so it must not displace another body"
+
+
+def is_repeated(node, body, id):
+    headers = github(body, "pull_request") | {"X-GitHub-Delivery": id}
+    return node.respond("POST", "/webhooks/default/github", body, headers).json()["repeated"]
+
+
+def test_a_github_delivery_from_before_the_upgrade_is_still_recognised(node, monkeypatch):
+    body = json.dumps({"number": 7, "pull_request": {"merged": True}})
+    with monkeypatch.context() as earlier:
+        earlier.setattr(version, "GITHUB_DELIVERY_IDS", version.Change(version.KNOWN + 1))
+        assert [is_repeated(node, body, id) for id in "ab"] == [False, True]
+    assert is_repeated(node, body, "a")
+
+
+def test_svix_has_its_own_names_for_the_headers(node):
+    def svix(**options):
+        return {name.replace("webhook", "svix"): value for name, value in standard(**options).items()}
+
+    statuses = [node.send("bank", BODY, headers) for headers in (svix(age=310), svix(secrets=[OTHER]), svix(), svix())]
+    assert (statuses, states(node.kit.engine)) == ([401, 401, 200, 200], ["WAITING"])
+
+
+@pytest.mark.parametrize("headers", [standard(), standard(age=310), {}], ids=["signed", "expired", "unsigned"])
+def test_a_challenge_is_answered_with_the_newest_secret_and_is_no_delivery(node, headers):
+    challenge = "0njH7N3kV5eXPB+/eh+eoA2Ahvz2JgNp0iC/BLOl6yM="
+    (node.folder / "default.bank.2").write_text(OTHER)
+    response = node.respond("POST", "/webhooks/default/bank", BODY, headers | {"webhook-challenge": challenge})
+    expected = standardwebhooks.Webhook(OTHER).endpoint_verification_response(challenge)
+    assert (response.status_code, response.headers["webhook-challenge-response"]) == (204, expected)
+    assert (node.asked, node.refusals()) == (0, [])
+    assert node.send("github", BODY, {"webhook-challenge": challenge}) == 401
+
+
+def stripe_event(node, name, **members):
+    charge = {"object": {"amount": 5, "metadata": {"order": "a"}}}
+    body = json.dumps({"id": "evt_1", "type": "charge.succeeded", "data": charge, **members})
+    seconds = int(time.time())
+    signature = hmac.digest(SECRET.encode(), f"{seconds}.{body}".encode(), "sha256").hex()
+    return node.send(name, body, {"Stripe-Signature": f"t={seconds},v1={signature}"})
+
+
+@pytest.mark.parametrize("padding", [0, pytest.param(1 << 20, marks=pytest.mark.slow)])
+def test_a_test_event_of_a_connected_account_is_listed_with_its_remedy(node, padding):
+    assert stripe_event(node, "stripe", account="acct_1", livemode=False, padding=" " * padding) == 204
+    (refusal,) = node.listed("stripe").refusals
+    assert '"livemode": False' in refusal.reason and states(node.kit.engine, "stripe") == []
+
+
+@pytest.mark.parametrize("members", [{"account": "acct_1", "livemode": True}, {"livemode": False}])
+def test_a_live_event_and_a_test_event_of_the_own_account_arrive(node, members):
+    assert stripe_event(node, "stripe", **members) == 200
+    assert node.kit.start(buy, "a").result == 5
+
+
+def test_a_route_that_names_the_mode_takes_the_test_events_of_connected_accounts():
+    tried = Event("tried", int)
+    staging = Webhook("staging", tried, signature="stripe", when={"livemode": False}, key="id", content="cents")
+
+    @workflow
+    def try_out() -> int:
+        return tried.wait("a")
+
+    kit = Cluster(try_out)
+    kit.deliver(staging, {"id": "a", "cents": 5, "account": "acct_1", "livemode": False})
+    assert kit.start(try_out).result == 5
+
+
+def test_the_root_answers_a_load_balancers_health_check(node):
+    responses = [node.respond(method, "/") for method in ("GET", "HEAD")]
+    assert [(response.status_code, response.content) for response in responses] == [(200, b"")] * 2
+    assert node.asked == 0
 
 
 @pytest.mark.slow
