@@ -484,18 +484,20 @@ class DeferredMessage(_message.Message):
     def __init__(self, tenant: _Optional[str] = ..., kind: _Optional[str] = ..., request: _Optional[bytes] = ...) -> None: ...
 
 class UserTaskAction(_message.Message):
-    __slots__ = ("node_run_id", "action", "epoch", "user_task_guid", "is_escalation")
+    __slots__ = ("node_run_id", "action", "epoch", "user_task_guid", "is_escalation", "is_link_expiry")
     NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     USER_TASK_GUID_FIELD_NUMBER: _ClassVar[int]
     IS_ESCALATION_FIELD_NUMBER: _ClassVar[int]
+    IS_LINK_EXPIRY_FIELD_NUMBER: _ClassVar[int]
     node_run_id: _ids_pb2.NodeRunId
     action: int
     epoch: int
     user_task_guid: str
     is_escalation: bool
-    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., action: _Optional[int] = ..., epoch: _Optional[int] = ..., user_task_guid: _Optional[str] = ..., is_escalation: _Optional[bool] = ...) -> None: ...
+    is_link_expiry: bool
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., action: _Optional[int] = ..., epoch: _Optional[int] = ..., user_task_guid: _Optional[str] = ..., is_escalation: _Optional[bool] = ..., is_link_expiry: _Optional[bool] = ...) -> None: ...
 
 class DistinctAnswer(_message.Message):
     __slots__ = ("thread", "position", "main_position", "restarts")
