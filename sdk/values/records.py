@@ -22,6 +22,9 @@ from konik.sdk.values.narrowing import class_of, is_subclass
 
 MISSING = dataclasses.MISSING
 
+type JsonPath = tuple[str | int, ...]
+"""The keys and indexes that lead to a part of a JSON document."""
+
 
 @dataclasses.dataclass(frozen=True)
 class Field:
@@ -41,7 +44,7 @@ class Field:
     is_shown: bool = True
     """Whether `repr` includes it."""
     is_compared: bool = True
-    aliases: tuple[tuple[str | int, ...], ...] = ()
+    aliases: tuple[JsonPath, ...] = ()
     """The paths in JSON at which pydantic looks for it, in order, unless that is only its key."""
 
     @property
@@ -246,6 +249,16 @@ def alias_paths(alias: Any) -> list[list[str | int]]:
     if isinstance(alias, str):
         return [[alias]]
     return [alias.path] if hasattr(alias, "path") else [path for each in alias.choices for path in alias_paths(each)]
+
+
+def part_at(document: Any, path: JsonPath) -> Any:
+    """Returns MISSING if the document has nothing at the path."""
+    for step in path:
+        is_item = type(document) is list and type(step) is int and -len(document) <= step < len(document)
+        if not is_item and not (type(document) is dict and step in document):
+            return MISSING
+        document = document[step]
+    return document
 
 
 def _enum_values(annotation: Any) -> Any:

@@ -290,7 +290,11 @@ class RecordShape(Shape):
         return self._construct(arguments)
 
     def _build_from_some(self, document: Mapping[str, Document], exact: bool) -> Any:
-        values = {slot.field.name: self._read_field(slot, item, exact) for slot, item in self._given(document)}
+        given = self._given(document)
+        return self.construct({slot.field.name: self._read_field(slot, item, exact) for slot, item in given})
+
+    def construct(self, values: Mapping[str, Any]) -> Any:
+        """Calls the constructor with the values of the fields, by their names. Raises ValueConversionError."""
         fields = record_of(self.kind).fields
         if missing := [field.written for name, field in fields.items() if field.is_required and name not in values]:
             raise ValueConversionError(f"{self.name} cannot be made without {', '.join(map(repr, missing))}")

@@ -378,14 +378,18 @@ class TypedDictionary(Shape):
         return hints_of(typing.get_origin(self.annotation) or self.annotation)
 
     @cached_property
-    def fields(self) -> dict[str, Shape]:
+    def types(self) -> dict[str, Any]:
         bindings = type_bindings(self.annotation, typing.get_origin(self.annotation) or self.annotation)
         hints = {key: substituted(hint, bindings) for key, hint in self._hints.items()}
         # An inherited type variable is `Any` in the data of earlier releases, so only a `Sealed` one is replaced.
         for kind, inherited in _typed_dicts(self.annotation):
             given = {key: substituted(self._hints[key], inherited) for key in kind.__annotations__}
             hints |= {key: hint for key, hint in given.items() if declares_sealed(hint)}
-        return {key: self.compile(hint, self.dialect.inner) for key, hint in hints.items()}
+        return hints
+
+    @cached_property
+    def fields(self) -> dict[str, Shape]:
+        return {key: self.compile(hint, self.dialect.inner) for key, hint in self.types.items()}
 
     @cached_property
     def required(self) -> list[str]:

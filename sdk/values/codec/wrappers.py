@@ -112,7 +112,7 @@ class Converted(Shape):
         is_selective: bool = False,
     ) -> None:
         super().__init__(kind, carrier.dialect, carrier.compile)
-        self.carrier, self._to_carrier, self._from_carrier = carrier, to_carrier, from_carrier
+        self.carrier, self._to_carrier, self.from_carrier = carrier, to_carrier, from_carrier
         self.form, self.is_masked = unwrapped(carrier).form, is_masked
         self.is_selective = is_selective
         """Whether `from_carrier` refuses the documents of other classes."""
@@ -137,7 +137,7 @@ class Converted(Shape):
         except ValueConversionError:
             raise self.misfit(document) from None
         try:
-            return self._from_carrier(carried)
+            return self.from_carrier(carried)
         except ValueError, KeyError, ArithmeticError:
             raise self.malformed(document) from None
 
