@@ -93,9 +93,7 @@ class Delivery(NamedTuple):
         return answer.SerializeToString()
 
     def _add_link(self, assignment: VariableValue) -> None:
-        """Its time starts with the first attempt, so a pause does not use it up, and a retry gets the same link."""
-        started = next(attempt.start_time for attempt in self.task_run.attempts if attempt.HasField("start_time"))
-        grant = GuestGrant(expiry_ms=started.ToMilliseconds() + limits.GUEST_LINK_MS)
+        grant = GuestGrant(expiry_ms=guest_links.expiry_ms(self.task_run))
         grant.MergeFrom(self.task_run.source.user_task_trigger.guest_grant)
         assignment.json_obj = guest_links.with_link(assignment.json_obj, self.secret or b"", self.public_url, grant)
 

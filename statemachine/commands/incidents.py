@@ -144,8 +144,8 @@ def _repair(context: Context, request: ResolveIncidentRequest, incident: Inciden
 
 
 def _check_action(request: ResolveIncidentRequest, incident: IncidentTotals) -> None:
-    closes_losses = incident.rescuable and request.action == ResolveIncidentRequest.RESCUE
-    if incident.state == Incident.STUCK and request.action != ResolveIncidentRequest.ABORT and not closes_losses:
+    is_rescue = incident.rescuable and request.action == ResolveIncidentRequest.RESCUE
+    if incident.state == Incident.STUCK and request.action != ResolveIncidentRequest.ABORT and not is_rescue:
         raise failed_precondition(f"incident {request.id} has no failed step: its runs are stuck. Abort them instead")
     if request.action == ResolveIncidentRequest.FAIL:
         if incident.state != Incident.HELD:

@@ -32,6 +32,7 @@ from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs import (
     form_proposals,
+    form_returns,
     form_secrets,
     form_successors,
     four_eyes,
@@ -280,9 +281,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         task.vote_comments.extend(votes.comments(context, task))
     four_eyes.record(context, task, names)
     save(context, task)
-    for sibling in siblings.of_users(context, task, names) if task.distinct else ():
-        if sibling.HasField("user_group"):
-            user_tasks.assign(_thread_position(context, sibling), sibling, None, sibling.user_group)
+    form_returns.on_answered(context, task, names)
     wf_runs.wake_thread(context, task.node_run_id)
     return Empty()
 

@@ -845,6 +845,9 @@ FORM_TITLE_CHARACTERS_MAX = 200
 
 GUEST_LINK_MS = 30 * 24 * 3_600_000
 
+GUEST_LINKS_MAX = 12
+"""After a guest has got this many links, an expired one is an incident instead of being replaced."""
+
 GUEST_UPLOAD_BYTES_MAX = 100_000_000
 """All uploads of a form's guest together."""
 

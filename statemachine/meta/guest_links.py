@@ -7,7 +7,9 @@ from base64 import b32decode, b32encode
 from hmac import compare_digest
 from typing import Final
 
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import GuestGrant
+from konik.statemachine import limits
 from konik.statemachine.meta import signatures
 
 PAGE_PATH: Final = "/guest/"
@@ -26,6 +28,12 @@ def address_digest(secret: bytes, address: str) -> bytes:
 def key_from(secret: bytes) -> bytes:
     """Returns the key of links. A public listener gets only this, and not the cluster's secret."""
     return signatures.sign(secret, b"guest links", b"")
+
+
+def expiry_ms(call: TaskRun) -> int:
+    """A link's time starts with the first attempt, so a pause does not use it up, and a retry gets the same link."""
+    started = next(attempt.start_time for attempt in call.attempts if attempt.HasField("start_time"))
+    return started.ToMilliseconds() + limits.GUEST_LINK_MS
 
 
 def with_link(assignment: str, secret: bytes, public_url: str, grant: GuestGrant) -> str:

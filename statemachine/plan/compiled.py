@@ -229,6 +229,11 @@ class Plan:
         return bool(self.spec.module) and version.GUARDED_KEYS.is_in(self.programs.module.definitions.language)
 
     @cached_property
+    def reports_stuck_forms(self) -> bool:
+        """Whether a form that nobody can answer gets an earlier assignee or a new link, or else is an incident."""
+        return bool(self.spec.module) and version.STUCK_FORMS.is_in(self.programs.module.definitions.language)
+
+    @cached_property
     def keeps_classes(self) -> bool:
         """Whether the calls of a new run have `ScheduledTask.keeps_classes`."""
         if self.is_task or not self.spec.module:

@@ -11,7 +11,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import four_eyes, siblings, votes
 from konik.statemachine.runs.form_options import invalid_option, string
-from konik.statemachine.runs.node_type import At, start_ms
+from konik.statemachine.runs.node_type import At, end_times_ms, start_ms
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import user_task_run_key
@@ -51,7 +51,7 @@ def advance(at: At, form: UserTaskRun) -> Assignee | None:
     context, assignee = at.run.context, None
     if not version.FORM_OPTIONS.is_active(context.txn):
         return None
-    ends_ms = [milliseconds(getattr(at.node_run, it)) for it in ("deadline", "timeout") if at.node_run.HasField(it)]
+    ends_ms = end_times_ms(at.node_run)
     while (due := _next(form)) is not None and all(milliseconds(due.time) < each for each in ends_ms):
         if milliseconds(due.time) > context.now_ms:
             _start_timer(at, form, milliseconds(due.time))

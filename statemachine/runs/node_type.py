@@ -42,6 +42,11 @@ class At:
     """For a wait that replaces one of an earlier version: how long that had lasted. Its timers count this time."""
 
 
+def end_times_ms(node_run: NodeRun) -> list[int]:
+    """Returns the step's deadline and its timeout, as far as it has them."""
+    return [milliseconds(getattr(node_run, field)) for field in ("deadline", "timeout") if node_run.HasField(field)]
+
+
 def start_ms(node_run: NodeRun) -> int:
     """Returns the time from which a step's timers count."""
     form = node_run.user_task

@@ -23,8 +23,9 @@ from konik.statemachine.context import Context, Reader
 from konik.statemachine.meta import guest_links, signatures
 from konik.statemachine.plan.compiled import fresh_task_run
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found
-from konik.statemachine.runs import dispatch, escalations, siblings, votes, wf_runs
+from konik.statemachine.runs import dispatch, escalations, link_renewals, siblings, votes, wf_runs
 from konik.statemachine.runs.failures import NodeFailure
+from konik.statemachine.runs.incidents import forms as stuck_forms
 from konik.statemachine.runs.node_type import At, at_node, start_ms
 from konik.statemachine.runs.tasks import changes, creation, task_runs
 from konik.statemachine.runs.variables import Scope
@@ -62,6 +63,8 @@ def require(context: Context, id: UserTaskRunId) -> UserTaskRun:
 def save(context: Context, task: UserTaskRun) -> None:
     context.save(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
     siblings.on_saved(context, task)
+    if task.status not in OPEN:
+        stuck_forms.leave(context, task)
 
 
 def add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
@@ -73,6 +76,7 @@ def add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
 
 def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
     """Sets the task's user and group. None clears the field. Either of them takes the form from its guest."""
+    stuck_forms.leave(context, task)
     assigned = add_event(context, task).assigned
     assigned.SetInParent()
     for field, new in (("user_id", user_id), ("user_group", user_group)):
@@ -233,6 +237,35 @@ def notify(at: At, task: UserTaskRun, caller: str = "") -> None:
         _start_task(at, task, action, caller)
 
 
+def review_link(at: At, task: UserTaskRun) -> None:
+    """Sends the guest of an open form a new link if the latest one has expired."""
+    if link_renewals.review(at, task):
+        notify(at, task)
+
+
+@stuck_forms.REVIEW_LINK.on_receipt()
+def _on_link_attempted(context: Context, id: UserTaskRunId) -> None:
+    if (found := _guests_form(context, id)) is not None:
+        review_link(*found)
+
+
+@stuck_forms.RESEND_LINK.on_receipt()
+def _on_link_rescued(context: Context, id: UserTaskRunId) -> None:
+    if (found := _guests_form(context, id)) is not None:
+        at, task = found
+        stuck_forms.leave(context, task)
+        notify(at, task)
+
+
+def _guests_form(context: Context, id: UserTaskRunId) -> tuple[At, UserTaskRun] | None:
+    """Returns the form with the position of its thread, or None if it has closed or has left its guest."""
+    task = find(context, id)
+    if task is None or task.status not in OPEN or not task.guest:
+        return None
+    at = at_node(context, task.node_run_id)
+    return None if at is None else (at, task)
+
+
 def _with_assignment(context: Context, task: UserTaskRun, call: TaskNode, caller: str) -> TaskNode:
     """Returns the call with the form's `Assignment` as its first argument."""
     named = shared_form(context, task)
@@ -297,6 +330,9 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
         if escalate(at, task):
             notify(at, task)
         return
+    if subject.is_link_expiry:
+        review_link(at, task)
+        return
     if subject.action >= len(at.plan.node.user_task.actions):  # The timer was overdue when the run migrated.
         return
     action = at.plan.node.user_task.actions[subject.action]
@@ -329,6 +365,8 @@ def _start_task(at: At, task: UserTaskRun, action: UTActionTrigger, caller: str 
     try:
         creation.create(at.run, reminder, call, Scope(at.run, at.thread), may_be_paused=True)
     except NodeFailure, EvaluationError, Rejection:
+        if action.is_notification and task.guest and at.run.plan.reports_stuck_forms:
+            link_renewals.report(at, task, f"{call.task_def_id.name} could not be started")
         return
     executed = add_event(at.run.context, task).task_executed
     executed.task_run.CopyFrom(reminder.id)

@@ -15,7 +15,7 @@ from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_OUTPUT_SERDE_ERROR, TASK_SU
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, UserTaskRunId, WfRunId
-from konik.api.pb.incidents_pb2 import Incident, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, ResolveIncidentRequest, Step
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import (
@@ -713,7 +713,8 @@ class Rescue(Stimulus):
 
     def apply(self, ledger, cluster):
         for each in cluster.incidents():
-            if each.state != Incident.RETRYING:
+            is_without_link = each.state == Incident.STUCK and each.step.kind == Step.FORM  # Its rescue is a new call.
+            if each.state != Incident.RETRYING and not is_without_link:
                 action = ResolveIncidentRequest.RESCUE
                 request = ResolveIncidentRequest(wf_spec_name=each.wf_spec_name, id=each.id, action=action)
                 with suppress(Refused):

@@ -364,6 +364,40 @@ def test_an_escalation_gives_its_user_one_of_two_distinct_forms():
     kit.start(signed)
     kit.skip(2 * DAY)
     assert sorted(form.user or "" for form in kit.forms()) == ["", "chair"]
+    (escalated_form,) = kit.forms(user="chair")
+    (other,) = (form for form in kit.forms() if not form.user)
+    kit.answer(Vote(True), "chair", id=other.id)
+    (left,) = kit.forms()
+    assert (left.id, left.user, {left.group, other.group}) == (escalated_form.id, None, {"sales", "legal"})
+
+
+def test_a_form_without_a_group_goes_back_to_its_earlier_user():
+    @workflow
+    def signed() -> None:
+        for user in parallel(["bob", "chair"]):
+            ask(Vote, user=user, distinct="signers")
+
+    kit = Cluster(signed)
+    kit.start(signed)
+    (of_bob,), (of_chair,) = kit.forms(user="bob"), kit.forms(user="chair")
+    kit.assign_form(of_bob.id, user="chair", override_claim=True)
+    kit.answer(Vote(True), "chair", id=of_chair.id)
+    assert [form.user for form in kit.forms()] == ["bob"] and not kit.incidents()
+
+
+def test_a_form_that_can_go_back_to_nobody_is_an_incident_until_it_is_reassigned():
+    @workflow
+    def signed() -> None:
+        for _ in parallel(range(2)):
+            ask(Vote, user="chair", distinct="signers")
+
+    kit = Cluster(signed)
+    kit.start(signed)
+    kit.answer(Vote(True), "chair", id=kit.forms()[0].id)
+    (incident,) = kit.incidents()
+    assert (incident.state, incident.rescuable) == ("stuck", 0) and "Reassign" in incident.error
+    kit.assign_form(kit.forms()[0].id, user="bob", override_claim=True)
+    assert not kit.incidents()
 
 
 def test_a_refused_answer_is_not_escalated_to_somebody_who_has_voted():

@@ -116,7 +116,9 @@ def rescue(
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if incident.queue:
         raise UsageError(f"the runs of incident {incident.id} have not failed. {incident.error}")
-    verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "rescue"
+    verb = "skip" if skip else "rescue"
+    if incident.state == "stuck" and not skip:
+        verb = "send a new link for the" if incident.step.startswith("form ") else "close the incident at"
     if approved(f"{verb} {incident.step} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
         follow_job(
             "rescued", lambda client, show: incidents.rescue(client, incident, skip, show, reason), server, certificates

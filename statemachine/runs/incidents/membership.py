@@ -6,13 +6,14 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.bulk_jobs import rescues
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import compensations, patterns, records, steps
+from konik.statemachine.runs.incidents import compensations, forms, patterns, records, steps
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -62,9 +63,11 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     task_run, cause = context.load(TASK_RUNS, task_run_key(context.tenant, id)), keys.rare_text(id.task_guid)
     if task_run is not None and task_run.is_failed_compensation:
         compensations.review(run, task_runs.Task(context, task_run_key(context.tenant, id), task_run))
+    if task_run is not None and _sends_link(run, task_run):
+        context.send(forms.REVIEW_LINK, task_run.source.user_task_trigger.guest_grant.user_task_run_id)
     attempt = steps.retried_attempt(task_run)
-    # A form's reminder is a task too, but the WfRun does not wait for it.
-    if task_run is None or attempt is None or not task_run.source.HasField("task_node"):
+    # A form's reminder is a task too, but the WfRun waits for it only if a guest needs its link.
+    if task_run is None or attempt is None or not (task_run.source.HasField("task_node") or _sends_link(run, task_run)):
         records.leave(context, run.prefix, cause)
         return
     error, error_class = steps.error_of(attempt, task_run, run.wf_run), next(iter(attempt.error.classes), "")
@@ -72,6 +75,10 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     set_timestamp(member.time, context.now_ms)
     incident = _incident(run, Incident.RETRYING, steps.describe_task(context, task_run), error, error_class)
     records.join(context, cause, incident, member)
+
+
+def _sends_link(run: Run, task_run: TaskRun) -> bool:
+    return task_run.source.user_task_trigger.HasField("guest_grant") and run.plan.reports_stuck_forms
 
 
 def dismiss_child(context: Context, given_up: NodeRun | None) -> None:

@@ -10,7 +10,7 @@ from typing import Final
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
-from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest, Step
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.statemachine import limits, messages, version
@@ -21,7 +21,7 @@ from konik.statemachine.runs import run_actions, standalone, wf_runs
 from konik.statemachine.runs.bulk_jobs import progress, rescues
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailure
-from konik.statemachine.runs.incidents import compensations, holds, losses, membership, records, steps
+from konik.statemachine.runs.incidents import compensations, forms, holds, losses, membership, records, steps
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -86,6 +86,8 @@ def _act(run: Run, action: IncidentAction, joined: IncidentMembership) -> None:
     elif incident.state == Incident.STUCK and losses.dismiss(run, request.id):
         if is_abort and run.wf_run.status not in TERMINAL:
             abort(run, request.reason)
+    elif incident.state == Incident.STUCK and incident.step.kind == Step.FORM and joined.rescuable and not is_abort:
+        forms.rescue(run, request.id)
     elif incident.step.is_failed_compensation:
         if request.action == ResolveIncidentRequest.RESCUE and not joined.rescuable:
             raise failed_precondition(

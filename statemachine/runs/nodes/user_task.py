@@ -118,6 +118,8 @@ def change(at: At) -> None:
     escalations.plan(at, task)
     if user_tasks.escalate(at, task) or is_reassigned:
         user_tasks.notify(at, task)
+    else:
+        user_tasks.review_link(at, task)  # The form may now outlast its link.
 
 
 def _evaluated(at: At) -> list[str | None]:

@@ -97,6 +97,8 @@ def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = No
         _count(task, of_task_run, task.task_run.scheduled_at)
     if task.number:
         task_runs.review_incident(task.context, task.task_run.id)
+    else:
+        task.review_guest_link()
     task.save()
     source = task.task_run.source
     # No thread waits for the reminder of a form, so only the task of a node wakes one.

@@ -400,7 +400,7 @@ def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) 
     is_plain = revisions.wants_plain_result(task.context, task.task_def, task.task_run.task_def_revision)
     details = secret, signs_attempt, permits, *retries, keeps_classes, is_plain
     delivery = Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, *details)
-    if task.is_reminder and task.task_run.source.user_task_trigger.HasField("guest_grant"):
+    if task.has_guest_link:
         return delivery._replace(public_url=(txn.get(PUBLIC_URL_KEY) or b"").decode())
     return delivery
 

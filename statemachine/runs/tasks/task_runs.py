@@ -105,6 +105,10 @@ class Task:
         return self.task_run.source.HasField("user_task_trigger")
 
     @property
+    def has_guest_link(self) -> bool:
+        return self.task_run.source.user_task_trigger.HasField("guest_grant")
+
+    @property
     def awaits_completion(self) -> bool:
         """Whether the latest attempt is running without a worker. See `completion.py`."""
         return self.task_run.status == TASK_RUNNING and self.attempt.HasField("completion_deadline")
@@ -194,6 +198,12 @@ class Task:
         counters.task_run_changed(self.context, self.task_def, "taskrun_created_to_error", age_ms)
         if not self.is_reminder:
             wf_runs.wake_thread(self.context, self.node_run_id)
+        self.review_guest_link()
+
+    def review_guest_link(self) -> None:
+        """Call it when an attempt ends. A form's guest depends on the call that sends the link."""
+        if self.has_guest_link and version.STUCK_FORMS.is_active(self.context.txn):
+            review_incident(self.context, self.task_run.id)
 
     def is_running(self, number: int) -> bool:
         """Returns whether attempt `number` is the latest one, and is running."""

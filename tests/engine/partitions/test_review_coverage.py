@@ -35,6 +35,7 @@ TREATMENTS = {
         ActOnFailedCompensations ActOnHeldThreads AdvanceEventQueue AdvanceLimitKey ContinueWfRun
         DeleteWfRunWithChildren DismissFailedChild DismissFailedCompensation DropHandlers DropInterrupt DropSteps
         DropTaskRun ExternalEventArrived GoOnDeletingWfRun GoOnForwardingCorrelatedEvent MoveThreadRun MoveWfRun
+        ResendLinkOfGuest ReviewLinkOfGuest
         ReleaseHeldAttempts RetryFailedCompensation ReviewBlocks ReviewIncidentOfTaskRun ReviewIncidentOfWfRun
         ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
         ReviewEndedThreads SwitchAtFirstWait ExpireWfRun KillAttempts ReleaseEventKeysOfWfRun

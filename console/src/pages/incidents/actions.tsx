@@ -75,7 +75,11 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         {Number(incident.rescuable ?? 0) > 0 && (
           <Action
             name="Rescue"
-            question={`${runs} will leave this incident, and continue unchanged. Repair the reported loss first.`}
+            question={
+              incident.step?.kind === "FORM"
+                ? `${runs} will send a new link to the form's guest.`
+                : `${runs} will leave this incident, and continue unchanged. Repair the reported loss first.`
+            }
             obstacle={runDenial}
             hasReason
             act={resolve("RESCUE")}
