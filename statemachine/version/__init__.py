@@ -633,6 +633,10 @@ STRIPE_TEST_EVENTS: Final = Change(9)
 """A test event of a connected account of Stripe matches only a route that names `livemode`."""
 RETENTION_PROGRESS: Final = Change(9)
 """A bulk job that applies a retention records the start time of the last run that it has passed."""
+EXPIRING_RESULTS: Final = Change(9)
+"""The leader can have the stored results of a process deleted, which that process would do with its next command."""
+ERASED_REQUESTERS: Final = Change(9)
+"""An erasure removes the whole answer of the run's starter."""
 LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
 PROPORTIONAL_FUEL: Final = Change(9)

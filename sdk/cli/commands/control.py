@@ -235,7 +235,8 @@ def delete(
 def erase(run: Id, yes: Yes = False, server: Server = None, certificates: Certificates = None) -> None:
     """Permanently remove every value of a finished run and its child workflows.
 
-    Its id, its steps, who did what, and the booleans and choices of the staff's answers stay.
+    Its id, its steps and who did what stay. So do the booleans and choices of answers, unless a guest or the run's
+    starter gave them.
     """
     if yes or confirmed(f"permanently erase the values of {printable(run)} and its child workflows?"):
         ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).erase())

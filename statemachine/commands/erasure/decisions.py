@@ -6,15 +6,17 @@ from typing import Any
 
 from konik.api.pb.user_task_pb2 import DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.queries import answers, schemas
 from konik.statemachine.queries.form_masks import FormMasks, step_of
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.runs import people
 from konik.statemachine.runs.wf_runs import Run
 
 
 def of(run: Run, form: UserTaskRun) -> dict[str, VariableValue]:
-    """Returns them by their fields. A draft is no decision, and a guest's answer is the guest's data."""
-    if form.status != DONE or form.guest or run.wf_run.masked:
+    """Returns them by their fields. A draft is no decision, and a guest's or a requester's answer is their data."""
+    if form.status != DONE or form.guest or run.wf_run.masked or _is_requesters(run, form):
         return {}
     reader, answer = run.context, deepcopy(form)
     answers.add_defaults(reader, answer)
@@ -30,6 +32,13 @@ def of(run: Run, form: UserTaskRun) -> dict[str, VariableValue]:
         if kind == "bool" or _is_choice(schema, schema.get("properties", {}).get(name, {}), _plain(kind, value)):
             kept[name] = VariableValue(**{kind: value})
     return kept
+
+
+def _is_requesters(run: Run, form: UserTaskRun) -> bool:
+    """A child workflow has the starter of its parent."""
+    if not version.ERASED_REQUESTERS.is_active(run.context.txn):
+        return False
+    return people.is_same(run.context, form.user_id, run.wf_run.started_by)
 
 
 def _plain(kind: str, value: Any) -> Any:

@@ -12,7 +12,7 @@ from konik.api.pb.queries_pb2 import ListNodeRunsRequest, ListTaskRunsRequest, N
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.runs_pb2 import EraseWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.wf_run_pb2 import Erasure
-from konik.sdk import ask, sleep, workflow
+from konik.sdk import ask, sleep, started_by, workflow
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -196,6 +196,28 @@ def test_a_guest_loses_the_address_and_the_whole_answer():
     assert erased(cluster, run) == []
     [answer] = cluster.answers().forms
     assert (answer.user, answer.caller, answer.values) == (None, "guest", {})
+
+
+@workflow
+def questionnaire() -> None:
+    ask(Ballot, user=started_by())
+
+
+@workflow
+def leave() -> None:
+    ask(Ballot, group="staff")
+    questionnaire()
+    ask(Ballot, group="staff")
+
+
+def test_a_requester_loses_the_whole_answer_also_in_a_child_and_through_a_group():
+    cluster = Cluster(leave)
+    with cluster.called_by("marit"):
+        run = cluster.start(leave)
+        for user in ("Marit", "marit", "bo"):
+            cluster.answer(Ballot(True, MARKER), user)
+    assert erased(cluster, run) == []
+    assert [(form.user, form.values) for form in cluster.answers().forms if form.values] == [("bo", {"yes": True})]
 
 
 def test_a_webhook_keeps_only_the_delivery_that_no_run_has_taken_until_its_incident_is_aborted():
