@@ -155,6 +155,16 @@ class ForgetNode(_message.Message):
     nonce: bytes
     def __init__(self, node: _Optional[str] = ..., nonce: _Optional[bytes] = ...) -> None: ...
 
+class ExpireResults(_message.Message):
+    __slots__ = ("node", "nonce", "last_number")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    NONCE_FIELD_NUMBER: _ClassVar[int]
+    LAST_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    node: str
+    nonce: bytes
+    last_number: int
+    def __init__(self, node: _Optional[str] = ..., nonce: _Optional[bytes] = ..., last_number: _Optional[int] = ...) -> None: ...
+
 class ConfigureCluster(_message.Message):
     __slots__ = ("members", "fail_at_thread_limit", "random_run_ids", "public_url")
     class Member(_message.Message):

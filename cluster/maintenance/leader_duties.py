@@ -1,8 +1,8 @@
 """The leader's work outside Raft.
 
 The leader proposes an entry when a timer is due, when a member has changed its address, restarted or become
-unreachable, and when all members support a later version of the state machine. It also promotes learners and admits new
-nodes.
+unreachable, and when all members support a later version of the state machine. It also promotes learners, admits new
+nodes, and lets the results of commands expire.
 """
 
 import secrets
@@ -18,6 +18,7 @@ from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock, Scheduler, Timer
 from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.members import Members
+from konik.cluster.maintenance.result_expiry import ResultExpiry
 from konik.statemachine import dedup, meta, version
 from konik.statemachine.entry import Process, Result
 from konik.statemachine.security.access import DEFAULT_TENANT
@@ -67,6 +68,7 @@ class LeaderDuties:
         self._clock, self._scheduler, self._processes = clock, scheduler, processes
         self._admits, self._random_bytes, self._cluster_name = admits, random_bytes, cluster_name
         self._closing = closing
+        self._results = ResultExpiry(view, proposer)
         self.node_loss_seconds = NODE_LOSS_SECONDS
         self._leading = False
         self._check_timer: Timer | None = None
@@ -161,6 +163,7 @@ class LeaderDuties:
         now = self._clock.monotonic()
         processes = self._processes()
         self._check_sessions(processes, now)
+        self._results.check()
         self._raise_version(processes)
         self._set_secret()
         self._record_founding()

@@ -12,6 +12,7 @@ from konik.api.pb.internal_pb2 import (
     AttemptRef,
     ConfigureCluster,
     CountQuotaUse,
+    ExpireResults,
     ForgetNode,
     LoseNode,
     LostAttempt,
@@ -202,6 +203,12 @@ def forget_node(context: Context, request: ForgetNode) -> Empty:
     owner = keys.of_process(keys.ENDED_SESSION, *process)
     timers.start(context, context.now_ms + ENDED_PROCESS_KEPT_MS, owner, Timer(ended_process=request))
     _lose(context, process)
+    return Empty()
+
+
+@internal("konik.ExpireResults", ExpireResults, since=version.EXPIRING_RESULTS)
+def expire_results(context: Context, request: ExpireResults) -> Empty:
+    dedup.expire_results(context.txn, Process(request.node, request.nonce), request.last_number)
     return Empty()
 
 

@@ -3,7 +3,8 @@
 A node numbers its commands, and resends an unanswered one under the same number. The result of each command is recorded
 in the session of the node's process (`ledger.py`), so a duplicate gets the first result. Each batch carries the
 process's floor: the lowest number that it still waits for. Results below the floor are deleted, and such a number is
-rejected from then on, because its command may already have run.
+rejected from then on, because its command may already have run. The floor of a quiet or dead process does not rise, so
+the leader has its results deleted when their callers have timed out (`expire_results`).
 
 Request ids that clients choose work in the same way, also across nodes. They are kept for a limited time and up to a
 limited number for each tenant. Their floor is a creation time.
@@ -86,7 +87,7 @@ class Results:
         view, id = self._view, command.id
         page, bit = self._page(id), ledger.bit_of(id)
         if page.ran & bit:
-            return _unpack(command, view.get(ledger.result_key(id)) or b"") if page.with_result & bit else DONE
+            return _stored_result(view, command) if page.with_result & bit else DONE
         if id.number < page.floor:
             return _FORGOTTEN
         if command.client_id is None:
@@ -135,6 +136,11 @@ class Results:
         return page
 
 
+def _stored_result(view: View, command: Command) -> Result:
+    raw = view.get(ledger.result_key(command.id))
+    return _FORGOTTEN if raw is None else _unpack(command, raw)
+
+
 def _floor(view: View, id: CommandId) -> int:
     """Returns the lowest number of the process that may run. None may after its session has ended."""
     stored = view.get(keys.of_process(keys.SESSION, id.node, id.nonce))
@@ -174,6 +180,24 @@ def _forget(view: View, process: Process, start: int, stop: int) -> dict[bytes, 
     if not version.COMMAND_LEDGER.is_active(view):
         return _legacy_forget(view, process, start, stop)
     return ledger.forget(view, process, start, stop)
+
+
+def stored_numbers(view: View, process: Process) -> range:
+    """Returns the range from the lowest to the highest number for which the process has a stored result."""
+    start, stop = _result_keys(process, ledger.NUMBERS_END)
+    if (first := view.first(start, stop)) is None:
+        return range(0)
+    last = next(view.scan_back(start, stop))
+    return range(ledger.number_in(first[0]), ledger.number_in(last[0]) + 1)
+
+
+def expire_results(view: View, process: Process, last_number: int) -> None:
+    """Deletes the process's results up to this number. The ledger still keeps their commands from running again."""
+    view.write({key: None for key, _ in view.scan(*_result_keys(process, last_number + 1))})
+
+
+def _result_keys(process: Process, stop: int) -> tuple[bytes, bytes]:
+    return ledger.result_key(CommandId(*process, 0)), ledger.result_key(CommandId(*process, stop))
 
 
 def end_session(view: View, process: Process) -> None:

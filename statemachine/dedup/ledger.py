@@ -14,6 +14,8 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
 
 NUMBERS_PER_PAGE: Final = 64
+NUMBERS_END: Final = 2**63
+"""Above every command's number. As a key, it still comes before the process's pages."""
 
 _BITS: Final = Struct(">QQ")
 _PAGES: Final = b"\xff"
@@ -27,7 +29,7 @@ class Page:
     ran: int
     """A bit for each command that has run, and that is not below its process's floor."""
     with_result: int
-    """The bits of `ran` whose results are stored. All other results are empty."""
+    """The bits of `ran` whose results are stored, or have expired. All other results are empty."""
     floor: int = 0
     """The lowest number that may still run. It is not stored here."""
 
@@ -41,6 +43,10 @@ def bit_of(id: CommandId) -> int:
 
 def result_key(id: CommandId) -> bytes:
     return keys.of_process(keys.SESSION_RESULT, id.node, id.nonce) + keys.long(id.number)
+
+
+def number_in(result_key: bytes) -> int:
+    return int.from_bytes(result_key[-8:], "big")
 
 
 def read(view: View, id: CommandId) -> Page:

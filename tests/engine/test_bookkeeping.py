@@ -4,11 +4,13 @@ from random import Random
 
 import pytest
 
-from konik.api.pb.internal_pb2 import OfferTickets, RaiseVersion, WithdrawTickets
+from konik.api.pb.internal_pb2 import ExpireResults, OfferTickets, RaiseVersion, WithdrawTickets
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.statemachine.entry import CommandId
+from konik.statemachine import dedup
+from konik.statemachine.entry import CommandId, Process
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
+from konik.statemachine.version import KNOWN
 from konik.testing.engine import NODE, NONCE
 from tests.engine import invariants
 from tests.engine.workshop import Cluster, works
@@ -82,3 +84,16 @@ def test_empty_results_share_a_page():
     commands = [offer(cluster, 1, ()) for _ in range(100)]
     cluster.apply(*commands, floors=(commands[0].id,))
     assert len(rows(cluster, keys.SESSION_RESULT)) == 2
+
+
+def test_a_command_whose_result_has_expired_does_not_run_again_and_an_earlier_one_still_runs():
+    cluster = prepared(KNOWN)
+    late, empty = offer(cluster, 1, ()), offer(cluster, 2, ())
+    old, new = (cluster.command("RunWf", RunWfRequest(wf_spec_name="wf")) for _ in range(2))
+    _, _, kept = cluster.apply(empty, old, new)
+
+    cluster.call("konik.ExpireResults", ExpireResults(node=NODE, nonce=NONCE, last_number=old.id.number))
+    assert list(dedup.stored_numbers(cluster.view, Process(NODE, NONCE))) == [new.id.number]
+    results = cluster.apply(late, empty, old, new)
+    assert [result.code for result in results] == [Code.OK, Code.OK, Code.ABORTED, Code.OK]
+    assert results[-1] == kept

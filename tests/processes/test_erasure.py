@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from functools import partial
 
 import httpx
 import pytest
@@ -13,7 +14,19 @@ from tests.processes import jumping_server
 from tests.processes.fork_server import run_konik
 from tests.processes.guests import keep_link, links, send
 from tests.processes.server_processes import Cluster
-from tests.workflows.erasure.planted import MARKER, TASKS, Ballot, Person, Review, Risk, claim, lines, paid
+from tests.workflows.erasure.planted import (
+    MARKER,
+    TASKS,
+    Ballot,
+    Person,
+    Review,
+    Risk,
+    claim,
+    forwarded,
+    lines,
+    paid,
+    receive,
+)
 from tests.workflows.webhooks import shop
 from tests.workflows.webhooks.signatures import SECRET, standard
 
@@ -87,13 +100,15 @@ def cluster(tmp_path, monkeypatch):
     configure_values()
 
 
+def command(server, *arguments):
+    done = run_konik(*arguments, "--server", server, timeout=120)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
 def test_the_marker_is_nowhere_a_day_after_an_erasure_on_an_idle_cluster(cluster, tmp_path):
     server = ",".join(cluster.addresses)
-
-    def konik(*arguments):
-        done = run_konik(*arguments, "--server", server, timeout=120)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+    konik = partial(command, server)
 
     asyncio.run(finish_claim(server, cluster.public["node-1"]))
     konik("compact")
@@ -110,3 +125,24 @@ def test_the_marker_is_nowhere_a_day_after_an_erasure_on_an_idle_cluster(cluster
 
     (tmp_path / "tomorrow").touch()
     eventually(lambda: konik("compact") and not places(tmp_path), "no marker", 60, lambda: str(places(tmp_path)))
+
+
+async def erase_with_event_from(usual, rare):
+    async with asyncio.timeout(120), Client(usual) as client, Client(rare) as sender:
+        await client.deploy(receive)
+        await sender.send(forwarded, "case-17", MARKER)
+        run = await client.start(receive, "case-17")
+        assert await run.result() == MARKER
+        await run.erase()
+
+
+def test_the_marker_leaves_the_last_answer_of_a_node_that_goes_quiet(cluster, tmp_path):
+    leader = cluster.leader()
+    quiet = next(node for node in cluster.nodes if node is not leader)
+    konik = partial(command, leader.client)
+    asyncio.run(erase_with_event_from(leader.client, quiet.client))
+    konik("compact")
+    assert places(tmp_path)
+
+    (tmp_path / "tomorrow").touch()
+    eventually(lambda: konik("compact") and not places(tmp_path), "no marker", 90, lambda: str(places(tmp_path)))

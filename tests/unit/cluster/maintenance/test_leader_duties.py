@@ -5,13 +5,22 @@ from typing import Any
 import pytest
 
 from konik.api.pb.founding_pb2 import Founding
-from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
+from konik.api.pb.internal_pb2 import (
+    ConfigureCluster,
+    ExpireResults,
+    ForgetNode,
+    LoseNode,
+    RaiseVersion,
+    SetRandomSecret,
+)
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import LeaderClock
 from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.leader_duties import CHECK_SECONDS, NODE_LOSS_SECONDS, LeaderDuties
+from konik.cluster.maintenance.result_expiry import KEPT_MS
 from konik.statemachine import meta, version
-from konik.statemachine.entry import ok
+from konik.statemachine.dedup.ledger import result_key
+from konik.statemachine.entry import CommandId, ok
 from konik.statemachine.storage import keys
 from konik.statemachine.version import KNOWN
 from tests.unit.cluster.hand_clock import HandClock
@@ -22,6 +31,12 @@ NONCES = {name: name.encode() * 16 for name in ("a", "b", "c")}
 class View(dict[bytes, bytes]):
     def scan(self, start: bytes, stop: bytes) -> Any:
         yield from sorted((key, value) for key, value in self.items() if start <= key < stop)
+
+    def scan_back(self, start: bytes, stop: bytes) -> Any:
+        return reversed(list(self.scan(start, stop)))
+
+    def first(self, start: bytes, stop: bytes) -> Any:
+        return next(self.scan(start, stop), None)
 
 
 class Machine:
@@ -105,6 +120,15 @@ class World:
     def lost(self) -> list[tuple[str, bytes]]:
         requests = [LoseNode.FromString(raw) for method, raw in self.submitted if method == "konik.LoseNode"]
         return [(request.node, request.nonce) for request in requests]
+
+    def result(self, node: str, number: int) -> bytes:
+        self.session(node, NONCES[node])
+        self.view[key := result_key(CommandId(node, NONCES[node], number))] = b"an answer"
+        return key
+
+    def expired(self) -> list[tuple[str, int]]:
+        found = [ExpireResults.FromString(raw) for method, raw in self.submitted if method == "konik.ExpireResults"]
+        return [(request.node, request.last_number) for request in found]
 
     def now_ms(self) -> int:
         assert self.proposer.leader_clock is not None
@@ -351,3 +375,31 @@ def test_a_founding_is_proposed_once_with_version_6(time_ms, offered, stored, or
     world.clock.advance(1)
     proposed = (Founding.FromString(raw) for method, raw in world.submitted if method == "konik.RecordFounding")
     assert [each.origin for each in proposed] == origins
+
+
+@pytest.mark.parametrize("is_reachable", [True, False])
+def test_a_quiet_nodes_results_expire_when_their_callers_have_timed_out(
+    world: World, clock: HandClock, is_reachable: bool
+) -> None:
+    world.processes["b"] = NONCES["b"] if is_reachable else None
+    world.result("b", 3)
+    world.result("b", 5)
+    replaced = world.result("c", 7)
+    world.duties.lead()
+    clock.advance(KEPT_MS / 1000 - 1)
+    assert world.expired() == []
+
+    world.result("b", 6)
+    del world.view[replaced]
+    world.result("c", 8)
+    clock.advance(2)
+    assert world.expired() == [("b", 5)]
+
+
+def test_no_result_expires_until_the_version_is_active(world: World, clock: HandClock) -> None:
+    world.view[version.KEY] = keys.number(8)
+    world.versions["b"] = 8
+    world.result("b", 3)
+    world.duties.lead()
+    clock.advance(2 * KEPT_MS / 1000)
+    assert world.expired() == []
