@@ -76,7 +76,7 @@ class CorrelatedEventConfig(_message.Message):
     def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: _Optional[bool] = ..., queue_limit: _Optional[int] = ...) -> None: ...
 
 class CorrelatedEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled", "caller", "sending_run", "delivery")
+    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled", "caller", "sending_run", "delivery", "late")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -90,6 +90,7 @@ class CorrelatedEvent(_message.Message):
     CALLER_FIELD_NUMBER: _ClassVar[int]
     SENDING_RUN_FIELD_NUMBER: _ClassVar[int]
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    LATE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
@@ -103,7 +104,18 @@ class CorrelatedEvent(_message.Message):
     caller: str
     sending_run: str
     delivery: _ids_pb2.WfRunId
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: _Optional[bool] = ..., content_differs: _Optional[bool] = ..., may_be_doubled: _Optional[bool] = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ..., delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+    late: Lateness
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: _Optional[bool] = ..., content_differs: _Optional[bool] = ..., may_be_doubled: _Optional[bool] = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ..., delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., late: _Optional[_Union[Lateness, _Mapping]] = ...) -> None: ...
+
+class Lateness(_message.Message):
+    __slots__ = ("after_run", "is_key_masked", "is_reported")
+    AFTER_RUN_FIELD_NUMBER: _ClassVar[int]
+    IS_KEY_MASKED_FIELD_NUMBER: _ClassVar[int]
+    IS_REPORTED_FIELD_NUMBER: _ClassVar[int]
+    after_run: str
+    is_key_masked: bool
+    is_reported: bool
+    def __init__(self, after_run: _Optional[str] = ..., is_key_masked: _Optional[bool] = ..., is_reported: _Optional[bool] = ...) -> None: ...
 
 class ExternalEventRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_put",)

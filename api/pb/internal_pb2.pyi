@@ -274,32 +274,64 @@ class CorrelationWaiter(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., position: _Optional[int] = ..., missed_broadcast: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ...) -> None: ...
 
 class TakenEvent(_message.Message):
-    __slots__ = ("id", "guid", "taker", "taken_by")
+    __slots__ = ("id", "guid", "taker", "taken_by", "is_unanswered", "is_kept", "ended_ms", "is_key_masked")
     ID_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKER_FIELD_NUMBER: _ClassVar[int]
     TAKEN_BY_FIELD_NUMBER: _ClassVar[int]
+    IS_UNANSWERED_FIELD_NUMBER: _ClassVar[int]
+    IS_KEPT_FIELD_NUMBER: _ClassVar[int]
+    ENDED_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_KEY_MASKED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     guid: str
     taker: str
     taken_by: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taker: _Optional[str] = ..., taken_by: _Optional[str] = ...) -> None: ...
+    is_unanswered: bool
+    is_kept: bool
+    ended_ms: int
+    is_key_masked: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taker: _Optional[str] = ..., taken_by: _Optional[str] = ..., is_unanswered: _Optional[bool] = ..., is_kept: _Optional[bool] = ..., ended_ms: _Optional[int] = ..., is_key_masked: _Optional[bool] = ...) -> None: ...
 
 class KeyGuard(_message.Message):
-    __slots__ = ("until_ms", "guid", "takers", "taken_arrival", "taken_by", "timer_ms")
+    __slots__ = ("until_ms", "guid", "takers", "taken_arrival", "taken_by", "timer_ms", "kept_waits", "ended_ms", "is_key_masked")
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKERS_FIELD_NUMBER: _ClassVar[int]
     TAKEN_ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     TAKEN_BY_FIELD_NUMBER: _ClassVar[int]
     TIMER_MS_FIELD_NUMBER: _ClassVar[int]
+    KEPT_WAITS_FIELD_NUMBER: _ClassVar[int]
+    ENDED_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_KEY_MASKED_FIELD_NUMBER: _ClassVar[int]
     until_ms: int
     guid: str
     takers: _containers.RepeatedScalarFieldContainer[str]
     taken_arrival: bytes
     taken_by: str
     timer_ms: int
-    def __init__(self, until_ms: _Optional[int] = ..., guid: _Optional[str] = ..., takers: _Optional[_Iterable[str]] = ..., taken_arrival: _Optional[bytes] = ..., taken_by: _Optional[str] = ..., timer_ms: _Optional[int] = ...) -> None: ...
+    kept_waits: int
+    ended_ms: int
+    is_key_masked: bool
+    def __init__(self, until_ms: _Optional[int] = ..., guid: _Optional[str] = ..., takers: _Optional[_Iterable[str]] = ..., taken_arrival: _Optional[bytes] = ..., taken_by: _Optional[str] = ..., timer_ms: _Optional[int] = ..., kept_waits: _Optional[int] = ..., ended_ms: _Optional[int] = ..., is_key_masked: _Optional[bool] = ...) -> None: ...
+
+class LateEventRef(_message.Message):
+    __slots__ = ("id", "arrival")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.CorrelatedEventId
+    arrival: bytes
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., arrival: _Optional[bytes] = ...) -> None: ...
+
+class LateEventReport(_message.Message):
+    __slots__ = ("member", "event", "error")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    member: _ids_pb2.WfRunId
+    event: LateEventRef
+    error: str
+    def __init__(self, member: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event: _Optional[_Union[LateEventRef, _Mapping]] = ..., error: _Optional[str] = ...) -> None: ...
 
 class EventQueue(_message.Message):
     __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast", "is_held")
@@ -834,7 +866,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "wf_run_expiry", "worker_check", "job_versions_check", "idempotency_key", "key_guard", "webhook_delivery", "next_slice", "subject_created_ms", "batch_attempt")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "wf_run_expiry", "worker_check", "job_versions_check", "idempotency_key", "key_guard", "webhook_delivery", "late_event", "next_slice", "subject_created_ms", "batch_attempt")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -870,6 +902,7 @@ class Timer(_message.Message):
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     KEY_GUARD_FIELD_NUMBER: _ClassVar[int]
     WEBHOOK_DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    LATE_EVENT_FIELD_NUMBER: _ClassVar[int]
     NEXT_SLICE_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     BATCH_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
@@ -908,10 +941,11 @@ class Timer(_message.Message):
     idempotency_key: bytes
     key_guard: _ids_pb2.CorrelatedEventId
     webhook_delivery: _ids_pb2.WfRunId
+    late_event: _ids_pb2.CorrelatedEventId
     next_slice: _empty_pb2.Empty
     subject_created_ms: int
     batch_attempt: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_run_expiry: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., idempotency_key: _Optional[bytes] = ..., key_guard: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., webhook_delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., next_slice: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_run_expiry: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., idempotency_key: _Optional[bytes] = ..., key_guard: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., webhook_delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., late_event: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., next_slice: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
     __slots__ = ("permit",)

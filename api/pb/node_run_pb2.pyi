@@ -386,7 +386,7 @@ class WaitForThreadsRun(_message.Message):
     def __init__(self, threads: _Optional[_Iterable[_Union[WaitForThreadsRun.WaitForThread, _Mapping]]] = ...) -> None: ...
 
 class ExternalEventNodeRun(_message.Message):
-    __slots__ = ("external_event_def_id", "event_time", "external_event_id", "timed_out", "correlation_key", "mask_correlation_key", "offered_guid", "closed_at", "offered_broadcast", "offered_arrival", "offer_is_held", "sent_guid", "earliest_arrival", "run_start", "returned_batch")
+    __slots__ = ("external_event_def_id", "event_time", "external_event_id", "timed_out", "correlation_key", "mask_correlation_key", "offered_guid", "closed_at", "offered_broadcast", "offered_arrival", "offer_is_held", "sent_guid", "earliest_arrival", "run_start", "returned_batch", "guards_key", "keeps_guard")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIME_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_EVENT_ID_FIELD_NUMBER: _ClassVar[int]
@@ -402,6 +402,8 @@ class ExternalEventNodeRun(_message.Message):
     EARLIEST_ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     RUN_START_FIELD_NUMBER: _ClassVar[int]
     RETURNED_BATCH_FIELD_NUMBER: _ClassVar[int]
+    GUARDS_KEY_FIELD_NUMBER: _ClassVar[int]
+    KEEPS_GUARD_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     event_time: _timestamp_pb2.Timestamp
     external_event_id: _ids_pb2.ExternalEventId
@@ -417,7 +419,9 @@ class ExternalEventNodeRun(_message.Message):
     earliest_arrival: bytes
     run_start: bytes
     returned_batch: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., timed_out: _Optional[bool] = ..., correlation_key: _Optional[str] = ..., mask_correlation_key: _Optional[bool] = ..., offered_guid: _Optional[str] = ..., closed_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., offered_broadcast: _Optional[str] = ..., offered_arrival: _Optional[bytes] = ..., offer_is_held: _Optional[bool] = ..., sent_guid: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ..., returned_batch: _Optional[bool] = ...) -> None: ...
+    guards_key: bool
+    keeps_guard: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., timed_out: _Optional[bool] = ..., correlation_key: _Optional[str] = ..., mask_correlation_key: _Optional[bool] = ..., offered_guid: _Optional[str] = ..., closed_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., offered_broadcast: _Optional[str] = ..., offered_arrival: _Optional[bytes] = ..., offer_is_held: _Optional[bool] = ..., sent_guid: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ..., returned_batch: _Optional[bool] = ..., guards_key: _Optional[bool] = ..., keeps_guard: _Optional[bool] = ...) -> None: ...
 
 class SleepNodeRun(_message.Message):
     __slots__ = ("maturation_time", "matured")

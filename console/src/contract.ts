@@ -545,6 +545,7 @@ export interface CorrelatedEvent {
   caller?: string;
   sendingRun?: string;
   delivery?: WfRunId;
+  late?: Lateness;
 }
 
 export interface CorrelatedEventConfig {
@@ -871,6 +872,8 @@ export interface ExternalEventNodeRun {
   earliestArrival?: string;
   runStart?: string;
   returnedBatch?: boolean;
+  guardsKey?: boolean;
+  keepsGuard?: boolean;
 }
 
 export interface ExternalEventRetentionPolicy {
@@ -1341,6 +1344,12 @@ export interface LHTaskException {
 export interface LateFailure {
   error?: LHTaskError;
   delayMs?: string;
+}
+
+export interface Lateness {
+  afterRun?: string;
+  isKeyMasked?: boolean;
+  isReported?: boolean;
 }
 
 export interface LegacyEdgeCondition {

@@ -125,7 +125,8 @@ async def list_incidents(client: ApiClient, workflow: WorkflowFunction[..., Any]
         found += [_incident(each, await error_of(client, each.latest, each.step.label)) for each in page.results]
         is_incomplete |= page.incomplete
     # A workflow that has incidents exists, so only an empty list costs the extra call.
-    if name and not found and not name.startswith("webhook:") and await latest_version(client, name) is None:
+    is_workflow = bool(name) and not name.startswith(("webhook:", "event:"))
+    if is_workflow and not found and await latest_version(client, name) is None:
         raise _unknown(name)
     if is_incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")

@@ -30,6 +30,7 @@ from konik.statemachine.runs.events import (
     external_events,
     guids,
     key_guards,
+    late_events,
     loans,
     memory,
     queues,
@@ -151,6 +152,8 @@ def put_correlated_event(
     guids.retain(context, event.id, event.guid, digest)
     if (config.queue_limit or config.delete_after_first_correlation) and version.RESERVED_EVENTS.is_active(context.txn):
         event.arrival = context.next_arrival()
+    if event.may_be_doubled:
+        late_events.mark(context, event)
     if config.queue_limit:
         ahead = queues.append(context, event, config.queue_limit)
         answer = visible(deepcopy(event))
@@ -158,7 +161,7 @@ def put_correlated_event(
         return answer
     event_key = correlated_event_key(context.tenant, event.id)
     if (stored := context.load(CORRELATED_EVENTS, event_key)) is not None:
-        if stored.may_be_doubled and not event.may_be_doubled:  # The next run drops that one, and takes this one.
+        if _gives_way(context, stored, event):
             queues.append(context, event, limit=2)
             return visible(deepcopy(event))
         raise already_exists(f"there is a CorrelatedEvent {event_def.id.name} with key {request.key} already")
@@ -168,6 +171,12 @@ def put_correlated_event(
         timers.start(context, due, event_key, timer)
     correlation.forward(context, event)
     return visible(deepcopy(event))
+
+
+def _gives_way(context: Context, stored: CorrelatedEvent, event: CorrelatedEvent) -> bool:
+    """Returns whether the key accepts a second event, because the next run may take it and not the stored one."""
+    is_stale = stored.HasField("late") and not key_guards.is_recent(context, event.id)
+    return stored.may_be_doubled and (is_stale or not event.may_be_doubled)
 
 
 @command("DeleteCorrelatedEvent", DeleteCorrelatedEventRequest, (ACL_EXTERNAL_EVENT, RUN), "id.external_event_def_id")
@@ -183,6 +192,8 @@ def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequ
         queues.pop(context, id, queue, DELETED)
     elif (event := context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, id))) is not None:
         correlation.remove(context, event, DELETED)
+    elif version.LATE_EVENTS.is_active(context.txn):
+        correlation.remove_late(context, id)
     return Empty()
 
 

@@ -8,7 +8,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.limits.names import WEBHOOK_PREFIX
+from konik.statemachine.limits.names import EVENT_PREFIX, WEBHOOK_PREFIX
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration
@@ -61,8 +61,11 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
     if is_repair != bool(request.repair.WhichOneof("action")):
         raise invalid("the action REPAIR, and no other, needs a repair: migrate, assign or rewind")
     is_of_webhook = version.WEBHOOKS.is_active(context.txn) and request.wf_spec_name.startswith(WEBHOOK_PREFIX)
-    if is_of_webhook and request.action not in (ResolveIncidentRequest.RESCUE, ResolveIncidentRequest.ABORT):
-        raise failed_precondition("this incident has deliveries, and no runs; rescue or abort it")
+    is_of_event = version.LATE_EVENTS.is_active(context.txn) and request.wf_spec_name.startswith(EVENT_PREFIX)
+    needs_runs = request.action not in (ResolveIncidentRequest.RESCUE, ResolveIncidentRequest.ABORT)
+    if needs_runs and (is_of_webhook or is_of_event):
+        members = "deliveries" if is_of_webhook else "late events"
+        raise failed_precondition(f"this incident has {members}, and no runs; rescue or abort it")
     if not request.wf_spec_name or not request.id:
         raise invalid("an incident is identified by wf_spec_name and id; pass both")
     if not incident.wf_runs:

@@ -22,7 +22,7 @@ from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import entrances, ownership
 from konik.statemachine.runs.bulk_jobs import progress
-from konik.statemachine.runs.events import uuid_keys, webhook_deliveries
+from konik.statemachine.runs.events import late_incidents, uuid_keys, webhook_deliveries
 from konik.statemachine.runs.incidents import records, resolution
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
@@ -159,14 +159,18 @@ def _on_action_refused(context: Context, action: IncidentAction, reason: str) ->
 
 @resolution.ON_DELIVERY.on_receipt(otherwise=_on_action_refused)
 def _on_action(context: Context, action: IncidentAction) -> None:
-    """Sends a delivery of an incident again, or dismisses it."""
+    """Sends a delivery or a late event of an incident again, or dismisses it."""
     membership = records.membership_key(keys.wf_run(context.tenant, action.wf_run_id), action.request.id)
     joined = context.load(INCIDENT_MEMBERSHIPS, membership)
     delivery = webhook_deliveries.find(context, action.wf_run_id)
     outcome = IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id)
-    if delivery is None or joined is None or joined.entry != action.entry:
+    is_member = joined is not None and joined.entry == action.entry
+    is_abort = action.request.action == ResolveIncidentRequest.ABORT
+    if is_member and (late := late_incidents.find(context, action.wf_run_id)) is not None:
+        late_incidents.resolve(context, action.wf_run_id, late, is_abort=is_abort)
+    elif delivery is None or not is_member:
         outcome.skipped = True
-    elif action.request.action == ResolveIncidentRequest.ABORT:
+    elif is_abort:
         webhook_deliveries.finish(context, delivery, WebhookDelivery.DISMISSED)
     else:
         _send(context, delivery)

@@ -529,7 +529,10 @@ EVENT_IDS_KEPT = 1_000
 """The latest ids of the events and requests for one run that it recognises without their steps. One key has them."""
 
 DOUBLED_EVENT_MS = 24 * 3_600_000
-"""For this long after a run has taken an event, a further one under its key may be a doubled one."""
+"""For this long after a wait has ended, its key refuses an event that no run may take."""
+
+LATE_EVENT_MS = 24 * 3_600_000
+"""A late event that no run has taken for this long is an incident."""
 
 WEBHOOK_MEMORY_MS = 30 * 24 * 3_600_000
 """For this long, a webhook recognises a repeated delivery. One that no run has taken by then is an incident."""

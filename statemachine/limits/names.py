@@ -16,6 +16,12 @@ TASK_PREFIX: Final = "task:"
 WEBHOOK_PREFIX: Final = "webhook:"
 """Starts a webhook's name as a caller, and in place of a WfSpec's name in its incidents."""
 
+EVENT_PREFIX: Final = "event:"
+"""Starts an event's name in place of a WfSpec's name, in the incident of its late events."""
+
+RUNLESS_PREFIXES: Final = (WEBHOOK_PREFIX, EVENT_PREFIX)
+"""The incidents under these names list deliveries or events, and no runs."""
+
 TASK_OPTIONS: Final = "%options"
 """The input of a standalone task that holds the options of its start."""
 

@@ -111,6 +111,8 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.BatchedEvent: _at("event.id", slots.of_correlation),
     internal.SentGuid: _at("id", slots.of_correlation),
     internal.TakenEvent: _at("id", slots.of_correlation),
+    internal.LateEventRef: _at("id", slots.of_correlation),
+    internal.LateEventReport: _run("member"),
     internal.ScheduledRunReport: _at("schedule_id", slots.of_schedule),
     BulkJobId: lambda tenant, id: slots.of_bulk_jobs(tenant),
     internal.BulkBatchResult: lambda tenant, result: slots.of_bulk_jobs(tenant),

@@ -234,6 +234,11 @@ class Plan:
         return bool(self.spec.module) and version.STUCK_FORMS.is_in(self.programs.module.definitions.language)
 
     @cached_property
+    def reports_late_events(self) -> bool:
+        """Whether its waits guard their keys however they end, and for as long as their run is kept."""
+        return bool(self.spec.module) and version.LATE_EVENTS.is_in(self.programs.module.definitions.language)
+
+    @cached_property
     def keeps_classes(self) -> bool:
         """Whether the calls of a new run have `ScheduledTask.keeps_classes`."""
         if self.is_task or not self.spec.module:

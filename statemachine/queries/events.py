@@ -33,7 +33,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, is_empty
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, invalid, not_yet
-from konik.statemachine.runs.events import drops, uuid_keys
+from konik.statemachine.runs.events import drops, late_events, uuid_keys
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -96,8 +96,11 @@ def search_external_event(reader: Reader, request: SearchExternalEventRequest) -
 
 @query("GetCorrelatedEvent", CorrelatedEventId, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")
 def get_correlated_event(reader: Reader, request: CorrelatedEventId) -> CorrelatedEvent:
+    """A late event that is set aside counts if the key has no other, so that the collector keeps its objects."""
     id = uuid_keys.of_stored(reader, request)
-    return _shown(reader, get(reader, CORRELATED_EVENTS, correlated_event_key(reader.tenant, id)))
+    key = correlated_event_key(reader.tenant, id)
+    late = next(late_events.stored(reader, id), None) if reader.txn.get(key) is None else None
+    return _shown(reader, late or get(reader, CORRELATED_EVENTS, key))
 
 
 @query("SearchCorrelatedEvent", SearchCorrelatedEventRequest, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")

@@ -18,7 +18,7 @@ from konik.api.pb.shares_pb2 import Share
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
-from konik.statemachine.limits.names import WEBHOOK_PREFIX
+from konik.statemachine.limits.names import RUNLESS_PREFIXES
 from konik.statemachine.queries import calls, unserved
 from konik.statemachine.queries.shared import arguments
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill
@@ -84,8 +84,8 @@ def stored(reader: Reader, wf_spec: str) -> Iterator[Incident]:
 def failure_times_ms(reader: Reader, wf_spec: str, since_ms: int) -> Iterator[int]:
     """Yields the end time of each WfRun that has failed since then, and is still in that incident."""
     for incident in stored(reader, wf_spec):
-        is_of_webhook = incident.wf_spec_name.startswith(WEBHOOK_PREFIX)
-        if incident.state != Incident.FAILED or incident.step.is_failed_compensation or is_of_webhook:
+        has_no_runs = incident.wf_spec_name.startswith(RUNLESS_PREFIXES)
+        if incident.state != Incident.FAILED or incident.step.is_failed_compensation or has_no_runs:
             continue
         prefix = records.wf_runs_prefix(reader.tenant, incident.wf_spec_name, incident.id)
         recent = prefix + keys.long(since_ms), keys.after(prefix)

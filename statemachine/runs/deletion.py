@@ -237,6 +237,8 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
             guids.release(context, raw)
         elif part == keys.PART_HELD_KEY:
             key_guards.release(context, raw)
+        elif part == keys.PART_KEPT_GUARD:
+            key_guards.release_dropped(context, raw)
         elif part == keys.PART_ABANDONED_LOCK:
             abandoned_locks.release(context, raw)
         return
@@ -248,6 +250,7 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
 
 
 def stop_waiting(context: Context, node_run: NodeRun) -> None:
+    key_guards.on_wait_deleted(context, node_run)
     if node_run.status not in TERMINAL:
         correlation.stop_waiting(context, node_run)
     guids.on_node_run_deleted(context, node_run)

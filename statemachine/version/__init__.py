@@ -623,6 +623,8 @@ DISOWNED_ATTEMPTS: Final = Change(8)
 
 PLAIN_REGISTRATION: Final = Change(9)
 """A WfSpec without a fingerprint becomes the current version, as on LittleHorse, even if it repeats an earlier one."""
+LATE_EVENTS: Final = Change(9)
+"""In this language version, a wait that ends in any way guards its key, and a later event can become an incident."""
 QUICK_CONVERSIONS: Final = Change(9)
 """The conversion of a delivery counts no work for the parts that its type does not describe."""
 WEBHOOK_EXCERPTS: Final = Change(9)

@@ -82,6 +82,7 @@ EXTENSION_MESSAGES = {
     "FailureHold",
     "FirstForm",
     "GroupRun",
+    "Lateness",
     "GuestGrant",
     "Header",
     "IndexedInput",

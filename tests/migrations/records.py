@@ -28,7 +28,7 @@ IGNORED = _listed(
         "PendingInterrupt.turn CorrelatedEvent.arrival ExternalEventNodeRun.offered_arrival AttemptRef.place "
         "WfRun.start_arrival ExternalEventNodeRun.earliest_arrival ExternalEventNodeRun.run_start",
         "the code that has taken an event says whether it may wait again": "KEY_GUARD PART_HELD_KEY "
-        "WfRun.holds_event_keys",
+        "WfRun.holds_event_keys PART_KEPT_GUARD ExternalEventNodeRun.guards_key ExternalEventNodeRun.keeps_guard",
         "they belong to the test's worker": "TICKET TICKET_PLACE",
         "they derive from the compared records, and name the versions of past steps": "INDEX COUNT METRIC_COUNT",
         "they say how a call is kept in INDEX": "PART_LISTED_CALL TaskRun.is_fresh",

@@ -94,12 +94,13 @@ def of_last_release(*flows):
 
 @pytest.mark.parametrize("flow", [once, then_sleeps, races])
 def test_a_doubled_event_is_refused_for_a_day(flow):
-    cluster, _ = started(flow)
+    cluster, run = started(flow)
     cluster.send(cancelled, "ada", 1)
     with pytest.raises(FailedPrecondition, match="before_run=True, or with a queue"):
         cluster.send(cancelled, "ada", 1)
     assert cluster.start(sends, "ada").result == "refused"
     cluster.skip(DAY)
+    cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=run.id))
     assert not any(key.startswith(keys.KEY_GUARD) for key in cluster.engine.view.pairs)
     cluster.send(cancelled, "ada", 2)
     assert cluster.start(once, "ada").result == 2
@@ -156,9 +157,11 @@ def test_an_event_that_was_sent_to_the_run_guards_the_key_too():
 
 
 def test_a_doubled_event_that_was_accepted_does_not_block_a_later_early_one():
-    cluster, _ = started(until_zero)
+    cluster, run = started(until_zero)
     for content in (0, 7):
         cluster.send(cancelled, "ada", content)
+    cluster.skip(2 * HOUR)
+    cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=run.id))
     cluster.skip(365 * DAY)
     cluster.send(cancelled, "ada", 3)
     assert cluster.start(once, "ada").result == 3
@@ -172,7 +175,7 @@ def test_a_doubled_event_that_was_accepted_is_dropped_by_the_next_run(is_paused)
     cluster.send(cancelled, "ada", 0)
     cluster.send(cancelled, "ada", 7)
     run.resume()
-    cluster.skip(365 * DAY)
+    cluster.skip(2 * HOUR)
     later = cluster.start(once, "ada")
     assert (run.status, later.status, len(dropped(cluster, later))) == ("COMPLETED", "RUNNING", 1)
     cluster.send(cancelled, "ada", 3)

@@ -333,6 +333,8 @@ def follow_job(
 def _runs_of(incident: Incident) -> str:
     if incident.workflow.startswith("webhook:"):
         return f"{incident.runs:,} of the deliveries to {incident.workflow}"
+    if incident.workflow.startswith("event:"):
+        return f"{counted(incident.runs, 'late event')} of {incident.workflow}"
     if incident.queue:
         return f"{counted(incident.runs)} of {incident.workflow} without a worker"
     if incident.is_business_error:

@@ -24,10 +24,12 @@ from konik.statemachine.runs.events import (
     broadcasts,
     external_events,
     guids,
+    late_events,
     offer_records,
     offers,
     queues,
     remote_waits,
+    webhook_deliveries,
 )
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -64,6 +66,9 @@ def _on_wait(context: Context, request: CorrelationWait) -> None:
     waiter.earliest_arrival = _comparable(context, request, request.earliest_arrival)
     waiter.run_start = _comparable(context, request, request.run_start)
     context.txn.put(_waiter_key(context, request), waiter.SerializeToString(deterministic=True))
+    if (late := late_events.take_since(context, id, waiter.run_start)) is not None:
+        queues.offer_again(context, late)
+        return
     event = _find(context, id)
     if event is None:
         return
@@ -144,6 +149,24 @@ def remove(context: Context, event: CorrelatedEvent, loss: str = "") -> None:
     """Deletes the event of a key that has no queue."""
     context.remove(CORRELATED_EVENTS, correlated_event_key(context.tenant, event.id))
     guids.on_event_removed(context, event, loss)
+
+
+def remove_late(context: Context, id: CorrelatedEventId) -> bool:
+    """Deletes one late event that no run has reserved, and takes it out of its incident. Returns False without one."""
+    event = _find(context, id)
+    queue = queues.find(context, id)
+    if (aside := next(late_events.stored(context, id), None)) is not None:
+        late_events.take(context, id, aside.arrival)
+        guids.on_event_removed(context, aside, webhook_deliveries.DELETED)
+    elif event is None or not event.HasField("late"):
+        return False
+    elif queue is None:
+        remove(context, event, webhook_deliveries.DELETED)
+    elif queue.offered_guid or queue.HasField("broadcast"):
+        return False
+    else:
+        queues.pop(context, id, queue, webhook_deliveries.DELETED)
+    return True
 
 
 def expire(context: Context, event: CorrelatedEvent) -> None:

@@ -11,7 +11,7 @@ from konik.api.pb.internal_pb2 import DeliveryOutcome, SentGuid
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs.events import external_events, memory, webhook_deliveries
+from konik.statemachine.runs.events import external_events, late_events, memory, webhook_deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import event_queue_key
 
@@ -32,6 +32,8 @@ def on_event_removed(context: Context, event: CorrelatedEvent, loss: str = "") -
     """Call it when an event leaves its key for good. `loss` says why, unless a run took it."""
     _count(context, event.id, event.guid, -1)
     external_events.stop_expiry(context, event)
+    if event.HasField("late"):
+        late_events.on_removed(context, event)
     if event.HasField("delivery"):
         context.send(webhook_deliveries.OUTCOME, DeliveryOutcome(delivery=event.delivery, loss=loss))
 

@@ -1,11 +1,14 @@
-"""Keeps a doubled event from reaching the next run with its key.
+"""Keeps a doubled or late event from reaching the next run with its key.
 
-A run that takes an event tells its key, which then has a *guard* for a day. A guarded key accepts a further event only
-if a live run may take it: one that waits for it, a *taker* that has taken one and whose code may wait again, or a run
-that has started since, has the key in its id or its variables, and is on its way to a wait.
+A wait that ends tells its key, which then has a *guard*. For a day, the key accepts a further event only if a live run
+may take it: one that waits for it, a *taker* that has waited and whose code may wait again, or a run that has started
+since the last event was taken, has the key in its id or its variables, and is on its way to a wait.
 
 The last two need not come to this key, and a paused run may still hold the first event when the second comes. An event
 that is accepted then is marked, and a run that starts later records it as dropped (`queues.advance`).
+
+The guard outlasts the day for as long as a run keeps one of those waits, and makes an event late (`late_events.py`).
+Before language version 9, only a wait that has taken an event guards its key, and only for the day.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,10 +25,16 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.plan import further_waits
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.events import external_events, loans, memory, queues, receivers
+from konik.statemachine.runs.events import external_events, late_events, loans, memory, queues, receivers
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import KEY_GUARDS, VARIABLES, key_guard_key
+from konik.statemachine.storage.tables import (
+    CORRELATED_EVENTS,
+    KEY_GUARDS,
+    VARIABLES,
+    correlated_event_key,
+    key_guard_key,
+)
 from konik.statemachine.timing import timers
 
 # In the run's home.
@@ -33,15 +42,63 @@ from konik.statemachine.timing import timers
 
 def on_taken(context: Context, wait: NodeRun, taker: Run | None) -> None:
     """Guards the key of a wait that has taken its event. `taker` is the run that may wait for it again."""
-    waiting = wait.external_event
-    id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
-    taken = TakenEvent(id=id)
-    if taker is not None:
-        taken.taker = keys.wf_run_text(taker.wf_run.id)
-        _hold(taker, taken.SerializeToString(deterministic=True))
-    taken.guid = waiting.sent_guid
-    taken.taken_by = keys.wf_run_text(wait.id.wf_run_id)
+    taken = _notice(wait, taker, context.now_ms)
+    taken.guid = wait.external_event.sent_guid
     context.send(_on_taken, taken)
+
+
+def on_unanswered(context: Context, wait: NodeRun, taker: Run | None, ended_ms: int) -> None:
+    """Like `on_taken`, for a wait that has ended without an event. It could take one until `ended_ms`."""
+    notice = _notice(wait, taker, ended_ms)
+    notice.is_unanswered = True
+    context.send(_on_taken, notice)
+
+
+def _notice(wait: NodeRun, taker: Run | None, ended_ms: int) -> TakenEvent:
+    """The caller must save the wait."""
+    waiting = wait.external_event
+    notice = TakenEvent(id=_key_of(wait))
+    if taker is not None:
+        notice.taker = keys.wf_run_text(taker.wf_run.id)
+        _hold(taker, notice.SerializeToString(deterministic=True))
+    notice.taken_by = keys.wf_run_text(wait.id.wf_run_id)
+    if waiting.guards_key:
+        notice.ended_ms = ended_ms
+        notice.is_key_masked = waiting.mask_correlation_key
+        notice.is_kept = not waiting.keeps_guard  # A rescued wait ends a second time.
+        waiting.keeps_guard = True
+    return notice
+
+
+def _key_of(wait: NodeRun) -> CorrelatedEventId:
+    waiting = wait.external_event
+    return CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
+
+
+def on_wait_deleted(context: Context, wait: NodeRun) -> None:
+    """A wait that is still open ends with its deletion, and guards its key only for the day."""
+    waiting = wait.external_event
+    if waiting.guards_key and waiting.HasField("correlation_key") and not wait.HasField("end_time"):
+        on_unanswered(context, wait, None, context.now_ms)
+    release_wait(context, wait)
+
+
+def release_wait(context: Context, wait: NodeRun) -> None:
+    """Tells the key that the run no longer keeps this wait, if it counts in the guard."""
+    if wait.external_event.keeps_guard:
+        context.send(_on_wait_released, _key_of(wait))
+
+
+def on_wait_dropped(context: Context, run: bytes, wait: NodeRun) -> None:
+    """A run that drops its history keeps the guards of its latest waits. `run` is its key prefix."""
+    if wait.external_event.keeps_guard:
+        row = _key_of(wait).SerializeToString(deterministic=True)
+        if (oldest := memory.append(context, run + keys.PART_KEPT_GUARD, row)) is not None:
+            release_dropped(context, oldest)
+
+
+def release_dropped(context: Context, row: bytes) -> None:
+    context.send(_on_wait_released, CorrelatedEventId.FromString(row))
 
 
 def _hold(run: Run, row: bytes) -> None:
@@ -77,6 +134,16 @@ def _find(context: Context, id: CorrelatedEventId) -> KeyGuard | None:
     return context.load(KEY_GUARDS, key_guard_key(context.tenant, id))
 
 
+def _save(context: Context, id: CorrelatedEventId, guard: KeyGuard) -> None:
+    is_needed = guard.until_ms or guard.kept_waits
+    context.save(KEY_GUARDS, key_guard_key(context.tenant, id), guard if is_needed else None)
+
+
+def is_recent(context: Context, id: CorrelatedEventId) -> bool:
+    """Returns whether a wait for the key has ended within the last day."""
+    return (guard := _find(context, id)) is not None and bool(guard.until_ms)
+
+
 def has_taken(context: Context, event: CorrelatedEvent) -> bool:
     """Returns whether the last event that a run has taken had this guid. That run may be deleted by now."""
     return bool(event.guid) and (guard := _find(context, event.id)) is not None and guard.guid == event.guid
@@ -88,13 +155,14 @@ def require_taker(context: Context, id: CorrelatedEventId, workflows: Sequence[s
     Call it only if no run waits for the key.
     """
     guard, name = _find(context, id), id.external_event_def_id.name
-    if guard is None or guard.takers:
+    if guard is None or not guard.until_ms or guard.takers:
         return
     newer = islice(_started_since(context, workflows, guard.taken_arrival), limits.NEWER_RUNS_CHECKED_MAX)
     later = (run for run in newer if external_events.start_of(run) > guard.taken_arrival)
     if not any(_is_before_wait(run, name) and _mentions(run, id.key) for run in later):
+        verb = "taken" if guard.taken_arrival else "stopped waiting for"
         raise failed_precondition(
-            f"a run has taken the event {name} with this key in the last 24 hours, and no "
+            f"a run has {verb} the event {name} with this key in the last 24 hours, and no "
             "run waits for another one. To keep it for a later run, declare the event with before_run=True, or with "
             "a queue"
         )
@@ -127,23 +195,46 @@ def _mentions(run: Run, key: str) -> bool:
 
 def follows_closely(context: Context, id: CorrelatedEventId) -> bool:
     """Returns whether the key is guarded, or will be if a run takes the event that it was offered."""
-    return _find(context, id) is not None or queues.find(context, id) is not None or loans.exist(context, id)
+    guard = _find(context, id)
+    is_guarded = guard is not None and (bool(guard.until_ms) or guard.kept_waits > 0)
+    return is_guarded or queues.find(context, id) is not None or loans.exist(context, id)
 
 
 @messages.on("GuardCorrelationKey", TakenEvent)
 def _on_taken(context: Context, taken: TakenEvent) -> None:
     key, until_ms = key_guard_key(context.tenant, taken.id), context.now_ms + limits.DOUBLED_EVENT_MS
-    if (guard := _find(context, taken.id)) is None:
-        guard = KeyGuard(timer_ms=until_ms)
+    guard = _find(context, taken.id) or KeyGuard()
+    if not guard.until_ms:
+        guard.timer_ms = until_ms
         timers.start(context, until_ms, key, Timer(key_guard=taken.id))
     guard.until_ms = until_ms
-    guard.guid = taken.guid
     guard.taken_by = taken.taken_by
-    guard.taken_arrival = context.next_arrival()
+    guard.kept_waits += taken.is_kept
+    guard.ended_ms = max(guard.ended_ms, taken.ended_ms)
+    guard.is_key_masked |= taken.is_key_masked
+    if not taken.is_unanswered:
+        guard.guid = taken.guid
+        guard.taken_arrival = context.next_arrival()
     if taken.taker and taken.taker not in guard.takers:
         guard.takers.append(taken.taker)
         del guard.takers[: -limits.KEY_TAKERS_MAX]
     context.save(KEY_GUARDS, key, guard)
+    if taken.ended_ms:
+        _mark_stored_event(context, taken.id)
+
+
+def _mark_stored_event(context: Context, id: CorrelatedEventId) -> None:
+    """The key learns late of the end of a wait in a paused run, or in another partition."""
+    event = context.load(CORRELATED_EVENTS, key := correlated_event_key(context.tenant, id))
+    if event is not None and not receivers.has_waiter(context, id) and late_events.mark(context, event):
+        context.save(CORRELATED_EVENTS, key, event)
+
+
+@messages.on("ReleaseEndedWait", CorrelatedEventId)
+def _on_wait_released(context: Context, id: CorrelatedEventId) -> None:
+    guard = _find(context, id) or KeyGuard()
+    guard.kept_waits -= 1
+    _save(context, id, guard)
 
 
 @messages.on("ReleaseCorrelationKey", TakenEvent)
@@ -154,12 +245,17 @@ def _on_released(context: Context, taken: TakenEvent) -> None:
 
 
 def on_erased(context: Context, id: CorrelatedEventId, run: WfRunId) -> None:
-    """Removes the guard, unless it also protects another run."""
+    """Ends the guard's day, unless it also protects another run. The guard goes with the last wait that keeps it."""
     name = keys.wf_run_text(run)
     if (guard := _find(context, id)) is not None and {guard.taken_by, *guard.takers} == {name}:
-        key = key_guard_key(context.tenant, id)
-        timers.stop(context, guard.timer_ms, key, may_be_far=False)
-        context.remove(KEY_GUARDS, key)
+        timers.stop(context, guard.timer_ms, key_guard_key(context.tenant, id), may_be_far=False)
+        _end_day(context, id, guard)
+
+
+def _end_day(context: Context, id: CorrelatedEventId, guard: KeyGuard) -> None:
+    for field in ("until_ms", "timer_ms", "guid", "takers", "taken_arrival"):
+        guard.ClearField(field)
+    _save(context, id, guard)
 
 
 @timers.on("key_guard")
@@ -172,4 +268,4 @@ def _on_guard_due(context: Context, id: CorrelatedEventId, created_ms: int) -> N
         guard.timer_ms = guard.until_ms
         context.save(KEY_GUARDS, key, guard)
     else:
-        context.remove(KEY_GUARDS, key)
+        _end_day(context, id, guard or KeyGuard())

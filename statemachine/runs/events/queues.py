@@ -20,11 +20,12 @@ searches find it, and the others are in QUEUED_EVENTS. A queue is in one of four
 
 `advance` is the only way out of the idle state, and does nothing while an answer is due, so it is safe to call at any
 time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile. A loan that
-returns takes its place by its arrival, in any state.
+returns takes its place by its arrival, in any state. So does a late event that was set aside (`late_events.py`).
 
 After a recovery, an idle queue is suspended until the review has shown which events runs have (`offer_records.py`).
 """
 
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
@@ -32,10 +33,19 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import BatchedEvent, CorrelationWaiter, EventOffer, EventOfferAnswer, EventQueue, Timer
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.limits import EVENTS_QUEUED_MAX
+from konik.statemachine.limits import EVENTS_QUEUED_MAX, FORWARDED_PER_TRANSACTION_MAX
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import deliveries
-from konik.statemachine.runs.events import broadcasts, drops, external_events, guids, loans, offer_records, offers
+from konik.statemachine.runs.events import (
+    broadcasts,
+    drops,
+    external_events,
+    guids,
+    late_events,
+    loans,
+    offer_records,
+    offers,
+)
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
@@ -133,7 +143,9 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
         _remove_head(context, id, queue)
     elif may_offer and (waiter := relative or context.txn.first(waiters, keys.after(waiters))) is not None:
         first = CorrelationWaiter.FromString(waiter[1])
-        if broadcasts.applies(context, config) and not is_doubled_for(head, first):
+        if head.HasField("late") and head.may_be_doubled:
+            _offer_late(context, queue, head, waiters)
+        elif broadcasts.applies(context, config) and not is_doubled_for(head, first):
             start_broadcast(context, head, queue)
         elif _arrival(head) < first.earliest_arrival or is_doubled_for(head, first):
             drops.record_early(context, head, NodeRunId.FromString(waiter[1]))
@@ -141,12 +153,49 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
         else:
             context.txn.delete(waiter[0])
             _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
+    elif may_offer and _must_give_way(context, queue, head):
+        _set_aside(context, queue, head)
     elif expiry_ms != queue.expiry_ms:
         _stop_timer(context, id, queue)
         if expiry_ms:
             timers.start(context, expiry_ms, head_key, Timer(correlated_event_expiry=id, subject_created_ms=created_ms))
         queue.expiry_ms = expiry_ms
         context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
+
+
+def _offer_late(context: Context, queue: EventQueue, head: CorrelatedEvent, waiters: bytes) -> None:
+    """Offers a late event to one run that has started before it. Without such a waiter, it is set aside."""
+    waiting = list(islice(context.txn.scan(waiters, keys.after(waiters)), FORWARDED_PER_TRANSACTION_MAX))
+    for key, raw in waiting:
+        if not is_doubled_for(head, CorrelationWaiter.FromString(raw)):
+            context.txn.delete(key)
+            _offer(context, queue, head, NodeRunId.FromString(raw))
+            return
+    if not head.late.is_reported:
+        drops.record_early(context, head, NodeRunId.FromString(waiting[0][1]))
+    _set_aside(context, queue, head)
+
+
+def _must_give_way(context: Context, queue: EventQueue, head: CorrelatedEvent) -> bool:
+    """Returns whether an event for which no run waits is late, and is overdue or blocks a newer one."""
+    if late_events.mark(context, head):  # It was on its way to a wait that had already ended.
+        context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, head.id), head)
+    return late_events.is_overdue(context, head) or (head.HasField("late") and queue.end - queue.first > 1)
+
+
+def _set_aside(context: Context, queue: EventQueue, head: CorrelatedEvent) -> None:
+    _remove_head(context, head.id, queue)
+    late_events.set_aside(context, head)
+
+
+@timers.on("late_event")
+def _on_late_event_due(context: Context, id: CorrelatedEventId, created_ms: int) -> None:
+    del created_ms
+    event = context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, id))
+    if (queue := find(context, id)) is not None:
+        advance(context, id, queue)
+    elif event is not None and late_events.is_overdue(context, event):
+        adopt(context, event)
 
 
 def is_doubled_for(event: CorrelatedEvent, waiter: CorrelationWaiter) -> bool:
@@ -291,7 +340,12 @@ def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> No
 
 def _on_loan_answer(context: Context, answer: EventOfferAnswer) -> None:
     if (event := loans.on_answer(context, answer)) is not None:
-        advance(context, answer.id, _take_back(context, event))
+        offer_again(context, event)
+
+
+def offer_again(context: Context, event: CorrelatedEvent) -> None:
+    """Returns an event that was lent or set aside to its place in the queue."""
+    advance(context, event.id, _take_back(context, event))
 
 
 @RETURN.on_receipt()

@@ -15,7 +15,7 @@ from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentM
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.limits.names import WEBHOOK_PREFIX
+from konik.statemachine.limits.names import RUNLESS_PREFIXES
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import run_actions, standalone, wf_runs
 from konik.statemachine.runs.bulk_jobs import progress, rescues
@@ -29,6 +29,7 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, INCIDENTS
 
 ON_DELIVERY: Final = messages.MessageKind("ActOnDeliveryOfIncident", IncidentAction)
+"""Acts on a webhook's delivery, or on a late event."""
 
 
 def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -48,7 +49,7 @@ def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
     """Acts on this partition's next WfRuns."""
     request, origin = job.incident_resolution.request, run_actions.by_job(job)
     batch = list(islice(entries(context, job, begin), limits.BULK_RESOLVED_PER_BATCH))
-    kind = ON_DELIVERY if request.wf_spec_name.startswith(WEBHOOK_PREFIX) else _on_action
+    kind = ON_DELIVERY if request.wf_spec_name.startswith(RUNLESS_PREFIXES) else _on_action
     for entry, raw in batch:
         id = IncidentRun.FromString(raw).wf_run_id
         context.send(kind, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry, origin=origin))

@@ -19,6 +19,9 @@ TREATMENTS = {
     "Nothing waits for it. The job lacks that count, and the run is in its incident.": "CountFailureAfterRescue",
     "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",
     "Nothing waits for it. The key accepts a further event.": "GuardCorrelationKey ReleaseCorrelationKey",
+    "Nothing waits for it. The key keeps taking events for late.": "ReleaseEndedWait",
+    "The event stays set aside at its key, where GetCorrelatedEvent finds it, but its incident can differ.": """
+        ReportLateEvent WithdrawLateEvent RescueLateEvent DismissLateEvent""",
     "The delivery keeps its body, and is an incident when it has waited for 30 days.": """
         PutDeliveredEvent ReportOutcomeOfDelivery""",
     "The events stay at their key, and the next wait sends it again.": "RespellCorrelationKey",

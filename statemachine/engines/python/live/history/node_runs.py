@@ -5,7 +5,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live.scheduling import external_events, validations
+from konik.statemachine.engines.python.live.scheduling import external_events, guarded_waits, validations
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.events import open_batches
 from konik.statemachine.runs.incidents import compensations
@@ -66,6 +66,8 @@ def timer_owner(at: At) -> bytes:
 def _end(at: At, failure: Failure | None) -> None:
     set_timestamp(at.node_run.end_time, at.run.now_ms)
     at.node_run.ClearField("cancellation")
+    if at.plan.kind == Kind.EXTERNAL_EVENT and failure is not None:
+        guarded_waits.on_failed(at, due_ms(at.node_run))
     at.run.save_node_run(at.node_run)
     stop_timer(at)
     if at.plan.kind == Kind.EXTERNAL_EVENT:

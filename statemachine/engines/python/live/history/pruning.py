@@ -27,7 +27,7 @@ from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.programs.storage.cells import take_over_result
 from konik.statemachine.runs import form_successors, four_eyes, run_actions, wf_runs
-from konik.statemachine.runs.events import guids
+from konik.statemachine.runs.events import guids, key_guards
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys, tables
@@ -230,6 +230,7 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
     else:
         recording.drop_child_result(run, node_run)
         wf_runs.delete_awaited_child(context, node_run)
+    key_guards.on_wait_dropped(context, run.prefix, node_run)
     context.remove(tables.NODE_RUNS, key)
 
 

@@ -6,21 +6,20 @@ from typing import Final
 
 from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.node_run_pb2 import LogLine, NodeRun
+from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.history import node_runs
-from konik.statemachine.engines.python.live.scheduling import external_events, races, turns, wakeups
+from konik.statemachine.engines.python.live.scheduling import external_events, guarded_waits, races, turns, wakeups
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, batches
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
-from konik.statemachine.plan import further_waits
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.storage.cells import HEADER_KEY
-from konik.statemachine.runs import form_successors, user_tasks, wf_runs
+from konik.statemachine.runs import form_successors, user_tasks
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import key_guards, remote_waits, uuid_keys
 from konik.statemachine.runs.node_type import WARNING, At, start_ms
@@ -30,7 +29,7 @@ from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
 from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.variables import Scope
-from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.values.expressions.evaluate import condition
 from konik.statemachine.values.value import MASK
@@ -71,38 +70,10 @@ def _has_slept(at: At) -> bool:
     return True
 
 
-def _root(run: Run) -> Run:
-    """An awaited child workflow is part of its parent's run, as an inlined function is."""
-    while (parent := wf_runs.awaiting_parent(run)) is not None:
-        run = parent
-    return run
-
-
-def _guards_key(at: At) -> bool:
-    """Whether the event has neither `before_run` nor a queue (`runs/events/key_guards.py`)."""
-    node = at.plan.node.external_event
-    if node.keeps_earlier or not at.run.plan.guards_keys:
-        return False
-    return not events.config_of(at.run.context, node.external_event_def_id.name).queue_limit
-
-
-def _next_taker(at: At) -> Run | None:
-    """Returns the outermost run that may wait for the event again: this one, or a parent that awaits it."""
-    name, taker = at.node_run.external_event.external_event_def_id.name, None
-    run, step = at.run, at.node_run
-    while True:
-        if further_waits.may_follow(run.plan, step.thread_spec_name, step.node_name, name):
-            taker = run
-        if (parent := wf_runs.awaiting_parent(run)) is None:
-            return taker
-        id = run.wf_run.parent_trigger.waiting_node_run
-        run, step = parent, parent.find_node_run(id.thread_run_number, id.position) or NodeRun()
-
-
 def _expect_event(at: At) -> None:
     waiting = at.node_run.external_event
-    waiting.earliest_arrival = events.start_of(_root(at.run)) if at.plan.node.external_event.drops_earlier else b""
-    waiting.run_start = events.start_of(_root(at.run)) if _guards_key(at) else b""
+    waiting.earliest_arrival = guarded_waits.run_start(at) if at.plan.node.external_event.drops_earlier else b""
+    guarded_waits.on_began(at)
     try:
         EXTERNAL_EVENT_NODE.arrive(at)
     finally:
@@ -117,6 +88,7 @@ def _change_event(old: At, at: At) -> None:
     is_same = node.external_event_def_id == waiting.external_event_def_id
     if not (is_same and uuid_keys.is_awaited(at.run.context, at.node_run, key)) and is_unanswered(old):
         external_events.stop_waiting(old)
+        key_guards.release_wait(at.run.context, at.node_run)
         waiting.Clear()
         _expect_event(at)
         if at.thread.status == HALTED:  # A paused thread must notice its event too, to get its turn.
@@ -161,8 +133,7 @@ def _claim_event(at: At) -> bool:
     batches.require_readable(at, found)
     at.work = events.claim(at.run, at.node_run, found)
     batches.on_taken(at, found.arrival)
-    if _guards_key(at):
-        key_guards.on_taken(at.run.context, at.node_run, _next_taker(at))
+    guarded_waits.on_taken(at)
     return True
 
 
