@@ -361,6 +361,7 @@ class Context(Reader):
         "_other_homes",
         "_slots",
         "_steps",
+        "_timer_ms",
         "_work_due",
         "_work_due_by_key",
         "budget",
@@ -419,6 +420,7 @@ class Context(Reader):
         """How many sessions have started, and which has exceeded its slice. `start_over` keeps the latter."""
         self._other_homes: tuple[Context, Transaction] | None = None
         self._steps = 0
+        self._timer_ms = limits.TIME_MS_MAX
         self._work_due = 0
         self._work_due_by_key: dict[bytes, int] = {}
         self._slots: dict[bytes, _Slot] = {}
@@ -657,6 +659,17 @@ class Context(Reader):
             self._other_homes = None
         self.derived.clear()
         self.redefined.clear()
+
+    def leave_timer_time(self, entry_ms: int) -> None:
+        """Advances `now_ms` from a late timer's due time to the entry's time, also for the messages that follow."""
+        if self.now_ms < entry_ms:
+            self._timer_ms = self.now_ms
+            self.now_ms = entry_ms
+
+    @property
+    def fired_ms(self) -> int:
+        """The time up to which timers have fired. After `leave_timer_time`, those up to `now_ms` still follow."""
+        return min(self._timer_ms, self.now_ms)
 
     def reuse(self, tenant: str) -> Context:
         """Resets this committed context for the next transaction, which usually needs the same loaded objects."""

@@ -49,7 +49,7 @@ _KEYS_SINCE = {
 
 
 _DERIVED = {"shielded_if", "deadline", "passed", "defaulted", "starts_all", "finishes_all", "only_if", "awaited"}
-_DERIVED |= {*ANNOTATIONS}
+_DERIVED |= {"is_duration", *ANNOTATIONS}
 """The fields that the compiler adds by itself. A release without them had its own rules for the same code."""
 
 

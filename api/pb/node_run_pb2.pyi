@@ -424,12 +424,14 @@ class ExternalEventNodeRun(_message.Message):
     def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., timed_out: _Optional[bool] = ..., correlation_key: _Optional[str] = ..., mask_correlation_key: _Optional[bool] = ..., offered_guid: _Optional[str] = ..., closed_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., offered_broadcast: _Optional[str] = ..., offered_arrival: _Optional[bytes] = ..., offer_is_held: _Optional[bool] = ..., sent_guid: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ..., returned_batch: _Optional[bool] = ..., guards_key: _Optional[bool] = ..., keeps_guard: _Optional[bool] = ...) -> None: ...
 
 class SleepNodeRun(_message.Message):
-    __slots__ = ("maturation_time", "matured")
+    __slots__ = ("maturation_time", "matured", "shortened_ms")
     MATURATION_TIME_FIELD_NUMBER: _ClassVar[int]
     MATURED_FIELD_NUMBER: _ClassVar[int]
+    SHORTENED_MS_FIELD_NUMBER: _ClassVar[int]
     maturation_time: _timestamp_pb2.Timestamp
     matured: bool
-    def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: _Optional[bool] = ...) -> None: ...
+    shortened_ms: int
+    def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: _Optional[bool] = ..., shortened_ms: _Optional[int] = ...) -> None: ...
 
 class Failure(_message.Message):
     __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "has_lost_cause", "has_lost_content", "place", "masked", "raising_thread", "origins", "unmasked_message", "attributes")

@@ -615,14 +615,16 @@ class NopNode(_message.Message):
     def __init__(self, program: _Optional[str] = ..., source: _Optional[str] = ..., masked: _Optional[bool] = ...) -> None: ...
 
 class SleepNode(_message.Message):
-    __slots__ = ("raw_seconds", "timestamp", "iso_date")
+    __slots__ = ("raw_seconds", "timestamp", "iso_date", "is_duration")
     RAW_SECONDS_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     ISO_DATE_FIELD_NUMBER: _ClassVar[int]
+    IS_DURATION_FIELD_NUMBER: _ClassVar[int]
     raw_seconds: _expressions_pb2.VariableAssignment
     timestamp: _expressions_pb2.VariableAssignment
     iso_date: _expressions_pb2.VariableAssignment
-    def __init__(self, raw_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., timestamp: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., iso_date: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    is_duration: bool
+    def __init__(self, raw_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., timestamp: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., iso_date: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., is_duration: _Optional[bool] = ...) -> None: ...
 
 class WfSpecVersionMigration(_message.Message):
     __slots__ = ("new_major_version", "new_revision", "thread_spec_migrations")

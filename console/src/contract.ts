@@ -3097,11 +3097,13 @@ export interface SleepNode {
   rawSeconds?: VariableAssignment;
   timestamp?: VariableAssignment;
   isoDate?: VariableAssignment;
+  isDuration?: boolean;
 }
 
 export interface SleepNodeRun {
   maturationTime?: string;
   matured?: boolean;
+  shortenedMs?: string;
 }
 
 export interface SourceText {

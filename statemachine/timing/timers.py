@@ -66,7 +66,7 @@ def key(due_ms: int, owner: bytes) -> bytes:
 
 def start(context: Context, due_ms: int, owner: bytes, timer: Timer) -> None:
     timer.tenant = context.tenant
-    if due_ms <= context.now_ms:
+    if due_ms <= context.fired_ms:
         due_ms = meta.now_ms(context.txn) + 1
     timer_key = key(due_ms, owner)
     context.txn.put(timer_key, timer.SerializeToString(deterministic=True))

@@ -641,6 +641,8 @@ ERASED_REQUESTERS: Final = Change(9)
 """An erasure removes the whole answer of the run's starter."""
 LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
+LATE_TIMERS: Final = Change(9)
+"""In this language version, a run that a late timer wakes continues at the entry's time, and not at the timer's."""
 PROPORTIONAL_FUEL: Final = Change(9)
 """In this language version, `+=` and `find` on a long string, algebra with a large set, and more sorts cost less."""
 UNOPENED_ROWS: Final = Change(9)

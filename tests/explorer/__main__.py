@@ -31,6 +31,7 @@ CLUSTERS["Losing"] = failure_holds.Losing
 CLUSTERS["InBulk"] = bulk_jobs.InBulk
 CLUSTERS["Requested"] = requesters.Requested
 CLUSTERS |= {each.__name__: each for each in (clusters.Erasing, clusters.ErasingInTwoPartitions)}
+CLUSTERS |= {each.__name__: each for each in (clusters.WithOutages, clusters.WithOutagesInTwoPartitions)}
 CLUSTERS["ByWebhook"] = webhooks.ByWebhook
 
 

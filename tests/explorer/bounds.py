@@ -5,7 +5,14 @@ LARGE takes hours, and is for `make explore`.
 
 from tests.explorer.bulk_jobs import InBulk
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
-from tests.explorer.clusters import Erasing, ErasingInTwoPartitions, SmallBatches, TwoPartitions
+from tests.explorer.clusters import (
+    Erasing,
+    ErasingInTwoPartitions,
+    SmallBatches,
+    TwoPartitions,
+    WithOutages,
+    WithOutagesInTwoPartitions,
+)
 from tests.explorer.delays import Delaying, DelayingInTwoPartitions
 from tests.explorer.exchanges import Exchanging
 from tests.explorer.failure_holds import Holding, Losing
@@ -51,6 +58,7 @@ QUICK = (
     Mixed(range(2), Holding, size=4, length=14, walks=3),
     Switched(Sampled(range(80, 82), size=4, walks=3)),
     Repaired(Sampled(range(100, 101), Delaying, size=4, walks=3)),
+    Repaired(Sampled(range(130, 132), WithOutages, walks=2)),
 )
 
 SLOW = (
@@ -115,6 +123,8 @@ FRESH = (
     _share(Exhaustive(size=1, depth=3, cluster=Delaying), one_in=4),
     Repaired(Sampled(_seeds(0, 30), Delaying)),
     Exchanging(Sampled(_seeds(30, 50), DelayingInTwoPartitions)),
+    Repaired(Sampled(_seeds(0, 30), WithOutages)),
+    Sampled(_seeds(30, 40), WithOutagesInTwoPartitions),
 )
 
 LARGE = (

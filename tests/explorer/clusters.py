@@ -304,6 +304,20 @@ class TwoPartitions(OnePartition):
         self._settle()
 
 
+class WithOutages(OnePartition):
+    """`laws/outages.py` takes it down after every stimulus."""
+
+    def be_down_until(self, time_ms):
+        """Moves the clock without a log entry, so that the timers up to that time fire late."""
+        for engine in self.engines:
+            engine.now_ms = time_ms
+        self._settle()
+
+
+class WithOutagesInTwoPartitions(TwoPartitions, WithOutages):
+    pass
+
+
 class Erasing(OnePartition):
     """`laws/erasure.py` tries to erase its run after every stimulus, in batches of five keys."""
 

@@ -136,6 +136,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("raw_seconds", TIME, MOVES),
         StepField("timestamp", TIME, MOVES),
         StepField("iso_date", TIME, STAYS),
+        StepField("is_duration", OPTION, MOVES, 9),
     ],
     Kind.WAIT_FOR_CONDITION: [
         StepField("condition", OPTION, MOVES),

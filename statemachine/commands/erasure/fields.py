@@ -41,7 +41,7 @@ _NAMES: Final[dict[type[Message], str]] = {
     steps.SendEventRun: "is_stored",
     steps.StartMultipleThreadsRun: "thread_spec_name child_thread_ids group",
     steps.AcquireRun: "limits is_granted",
-    steps.SleepNodeRun: "maturation_time matured",
+    steps.SleepNodeRun: "maturation_time matured shortened_ms",
     steps.StartThreadRun: "child_thread_id thread_spec_name",
     steps.ExitRun: "restarted_in",
     steps.TaskNodeRun: "task_run_id",

@@ -17,9 +17,9 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.api.programs.steps.kinds import Kind
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.kernel import flow
+from konik.statemachine.engines.python.kernel import flow, late_timers
 from konik.statemachine.engines.python.live import paused_threads, states, timeouts, transitions
 from konik.statemachine.engines.python.live.computations import queue, slices
 from konik.statemachine.engines.python.live.control import (
@@ -70,6 +70,7 @@ def wake(run: Run, number: int, first_turn: Callable[[Run, int], list[int]] | No
     """
     if number and run.active_thread(number) is None:
         return
+    late_timers.catch_up(run)
     context, agenda = run.context, deque([number])
     while agenda:
         number = agenda.popleft()
@@ -92,6 +93,7 @@ def wake(run: Run, number: int, first_turn: Callable[[Run, int], list[int]] | No
 
 @queue.SLICE.on_receipt(otherwise=queue.on_slice_failed)
 def _on_slice(context: Context, request: Empty) -> None:
+    context.leave_timer_time(meta.now_ms(context.txn))
     queue.take_slice(context, move)
 
 

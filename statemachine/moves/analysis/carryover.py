@@ -231,6 +231,8 @@ def _definition(node: Node, flow: Dataflow) -> Any:
     clear_annotations(step)
     for field in ("outgoing_edges", "failure_edges", "shielded_if", "wait_for_child_wf"):
         step.ClearField(field)
+    if step.sleep.is_duration:  # It follows from the code, and earlier releases have not set it.
+        step.sleep.is_duration = False
     for _, part in walk(step, ""):
         if isinstance(part, VariableAssignment) and part.program:
             part.program = dump(flow.anonymous(comparable_argument(part.program)))

@@ -142,7 +142,8 @@ def _has_current_arguments(at: At) -> bool:
         if request.failure is not None:
             return False
         key = requests.value(at.plan.node.external_event.correlation_key, programs).str
-    times = filter(None, map(milliseconds, (node_run.deadline, node_run.timeout, node_run.sleep.maturation_time)))
+    sleep_end_ms = milliseconds(node_run.sleep.maturation_time) + node_run.sleep.shortened_ms
+    times = filter(None, (milliseconds(node_run.deadline), milliseconds(node_run.timeout), sleep_end_ms))
     is_same_key = uuid_keys.is_awaited(at.run.context, node_run, key)
     return is_same_key and list(times) == [each.due_ms for each in request.alarms]
 

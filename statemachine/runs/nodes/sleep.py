@@ -21,7 +21,7 @@ from konik.statemachine.values.value import is_null
 
 
 def _arrive(at: At) -> None:
-    schedule(at, _maturation_ms(at, at.run.now_ms - at.waited_ms))
+    schedule(at, _maturation_ms(at, at.run.now_ms - at.waited_ms) - at.node_run.sleep.shortened_ms)
 
 
 def _maturation_ms(at: At, now_ms: int) -> int:

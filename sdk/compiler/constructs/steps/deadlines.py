@@ -24,7 +24,7 @@ from konik.sdk.compiler.constructs.common.arguments import bind_syntax
 from konik.sdk.compiler.constructs.steps import bound_calls
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
-from konik.sdk.compiler.types import class_of
+from konik.sdk.compiler.types import Annotation, class_of
 from konik.sdk.language.primitives import BLOCK_TIMED_OUT, NotInTime
 
 DEADLINE_REACHED = "DeadlineReached"
@@ -49,6 +49,30 @@ def due(time: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     is_final = tree.IsInstance(to.let(given, code), ["datetime.datetime", "NoneType"])
     delay = tree.Choose(tree.IsInstance(given, ["datetime.timedelta"]), given, ir.call("datetime.timedelta", 0, given))
     return tree.Choose(is_final, given, tree.BinaryOp("+", now, delay))
+
+
+def is_duration(time: Operand) -> bool:
+    """Returns whether the operand of a wait is certain to be a duration, and not a datetime."""
+    return _is_duration_type(type_of(time)) or (isinstance(time, Computed) and _computes_duration(time.code))
+
+
+def _is_duration_type(annotation: Annotation) -> bool:
+    return issubclass(class_of(annotation) or object, timedelta | int | float)
+
+
+def _computes_duration(code: walker.Code) -> bool:
+    """The compiler infers no type for arithmetic with a timedelta, but only a sum or a difference can be a datetime."""
+    match ir.built(code):
+        case tree.BinaryOp("+" | "-", left, right) | tree.Choose(_, left, right):
+            return _computes_duration(left) and _computes_duration(right)
+        case tree.BuiltInCall("min" | "max", arguments):
+            return any(map(_computes_duration, arguments))
+        case ir.Variable() as variable:
+            return _is_duration_type(variable.type)
+        case tree.BinaryOp() | tree.BuiltInCall("datetime.timedelta") | tree.MethodCall(_, "total_seconds"):
+            return True
+        case literal:
+            return isinstance(literal, int | float)
 
 
 def require_zone(time: Operand, node: ast.AST, to: Translator) -> None:

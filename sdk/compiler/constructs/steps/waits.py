@@ -18,7 +18,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_for_step, bind_syntax
 from konik.sdk.compiler.constructs.steps import arrivals, tasks
-from konik.sdk.compiler.constructs.steps.deadlines import due
+from konik.sdk.compiler.constructs.steps.deadlines import due, is_duration
 from konik.sdk.compiler.translation.asyncio_objects import Future
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -83,6 +83,7 @@ def _sleep(time: Operand, node: ast.AST, to: Translator) -> ir.Step:
     else:
         end = to.save(Computed(due(time, node, to)))  # the engine reads it again while the thread sleeps
         step = to.step("sleep", Node(sleep=SleepNode()), node)
+        step.node.sleep.is_duration = is_duration(time)
         to.argument(step, step.node.sleep.timestamp, to.code(end, node), "datetime")
     step.is_brief = isinstance(seconds, int | float) and seconds <= _BRIEF_SLEEP_S_MAX
     return step

@@ -30,12 +30,14 @@ def start(at: At) -> None:
     succeed within this log entry, so a timeout of zero polls. A wait that a switch starts too late also starts.
     """
     node, node_run = at.plan.node, at.node_run
+    # After a late timer, a sleep can still end before a deadline that has passed. The order of their timers decides.
+    now_ms = at.run.context.fired_ms if at.plan.kind == Kind.SLEEP else at.run.now_ms
     for field in ("deadline", "timeout"):
         if node.HasField(field) and not is_null(value := value_of(at, getattr(node, field))):
             if not value.HasField("utc_timestamp"):
                 raise NodeFailed(failures.value_error(f"the {field} must be a datetime or None"))
             getattr(node_run, field).CopyFrom(value.utc_timestamp)
-        if node_run.HasField("deadline") and milliseconds(node_run.deadline) <= at.run.now_ms:
+        if node_run.HasField("deadline") and milliseconds(node_run.deadline) <= now_ms:
             if races.overdue_limit_ms(at) is None:
                 raise NodeFailed(failures.deadline_reached())
     if (due_ms := node_runs.due_ms(node_run)) is not None and not _needs_no_timer(at):

@@ -15,7 +15,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.kernel import flow
+from konik.statemachine.engines.python.kernel import flow, late_timers
 from konik.statemachine.engines.python.live import timeouts
 from konik.statemachine.engines.python.live.computations import slices
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding, failure_holds, handler_failures
@@ -53,7 +53,9 @@ def leave(at: At, output: VariableValue | None) -> None:
     if at.plan.kind == Kind.WAIT_FOR_CHILD_WF:
         batches.on_child_result(at)
     waited_ms = _time_before_switch(at) if at.plan.kind == Kind.ENTRYPOINT else 0
-    continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms, at.node_run.task.doubt)
+    overslept_ms = late_timers.overslept_ms(at.run) if at.plan.kind == Kind.SLEEP else 0
+    sink = at.plan.edges[0].sink
+    continue_at(at.run, at.thread, sink, output, None, clause, waited_ms, at.node_run.task.doubt, overslept_ms)
     if at.plan.kind == Kind.EXTERNAL_EVENT:
         batches.on_left(at)
 
@@ -171,6 +173,7 @@ def continue_at(
     clause: str | None = None,
     waited_ms: int = 0,
     doubt: ResultDoubt = RESULT_AS_DECLARED,
+    overslept_ms: int = 0,
 ) -> bool:
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
@@ -200,6 +203,7 @@ def continue_at(
         with evaluator(run, number) as programs:
             programs.host.step_output, programs.host.failure, programs.host.waited_ms = output, caught, waited_ms
             programs.host.step_doubt = doubt
+            programs.host.overslept_ms = overslept_ms
             node, failure = _session(run, thread, programs, plan, name, clause, heads)
             if clause is not None and failure is None and _has_left(run, thread, clause, node):
                 break
@@ -245,6 +249,7 @@ def continue_at(
         run.context.fuel += limits.FUEL_PER_WAKEUP
         failures.shorten(failure, run.plan)
         name, output, caught, clause = sink, None, failure, None
+        overslept_ms = 0
     assert clause is not None
     at = enter(run, thread, plan.nodes[clause])
     fail(at, thread.pending_failure)

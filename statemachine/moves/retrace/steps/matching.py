@@ -10,7 +10,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.kernel import flow, requests
+from konik.statemachine.engines.python.kernel import flow, late_timers, requests
 from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.steps import task
@@ -176,6 +176,9 @@ def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
     if record.node_run.user_task.HasField("first_asked_time"):
         tracer.host.ms = start_ms(record.node_run)
     request = requests.of(node, programs, tracer.host.ms, is_refused=_was_refused(record))
+    for alarm in request.alarms:
+        if alarm.kind == alarm.END_OF_SLEEP and late_timers.can_shorten(node.node.sleep, tracer.host.clock_readings):
+            alarm.due_ms -= record.node_run.sleep.shortened_ms
     if node.kind == Kind.EXIT and record.thread.number == 0 and request.failure is None:
         request.arguments.clear()  # The result is computed again if the run continues.
     if node.kind == Kind.EXIT and record.thread.aborted:

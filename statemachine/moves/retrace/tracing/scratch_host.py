@@ -80,6 +80,7 @@ class ScratchHost(RunHost):
 
     @override
     def now_ms(self) -> int:
+        self.clock_readings += 1
         return self.ms
 
     @override

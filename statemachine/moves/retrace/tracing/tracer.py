@@ -240,6 +240,7 @@ class Tracer:
         The values that were set take effect there. To find that point, the code's first run counts those changes.
         """
         self.host.ms, self.host.failure, self.host.load_output = record.ms, None, lambda: None
+        self.host.clock_readings = 0
         self._delay_ms = record.ms - milliseconds(record.node_run.arrival_time)
         self.session.count_again()
         may_run_again = (

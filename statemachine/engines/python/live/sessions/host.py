@@ -108,6 +108,9 @@ class RunHost(ReadOnlyHost):
 
     waited_ms = 0
     """See `At.waited_ms`. The wait's arguments are computed as of its original start."""
+    overslept_ms = 0
+    """If the step that the thread has just left is a sleep: how late its timer has fired."""
+    clock_readings = 0
     step_doubt = RESULT_AS_DECLARED
     """It belongs to `step_output`."""
     is_volatile = False
@@ -183,6 +186,7 @@ class RunHost(ReadOnlyHost):
     @override
     def now_ms(self) -> int:
         self.is_volatile = True
+        self.clock_readings += 1
         return self._reader.now_ms - self.waited_ms
 
     @override

@@ -11,6 +11,7 @@ from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
+from konik.statemachine.engines.python.kernel import late_timers
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.history import node_runs
 from konik.statemachine.engines.python.live.scheduling import external_events, guarded_waits, races, turns, wakeups
@@ -57,9 +58,17 @@ def _is_overruled(at: At) -> bool:
     return abort.due_at(at) is not None
 
 
+def _start_sleep(at: At) -> None:
+    with evaluator(at.run, at.thread.number) as programs:
+        host = programs.host
+        if host.overslept_ms and late_timers.can_shorten(at.plan.node.sleep, host.clock_readings):
+            at.node_run.sleep.shortened_ms = host.overslept_ms
+    SLEEP_NODE.arrive(at)
+
+
 def _has_slept(at: At) -> bool:
     sleep = at.node_run.sleep
-    if _is_overruled(at) or milliseconds(sleep.maturation_time) > min(at.run.now_ms, _cutoff_ms(at)):
+    if _is_overruled(at) or milliseconds(sleep.maturation_time) > min(at.run.context.fired_ms, _cutoff_ms(at)):
         return False
     if not sleep.matured and races.takes_turn(at):
         sleep.matured = True  # So it asks for its turn only once.
@@ -261,7 +270,7 @@ def is_true_or_watch(at: At, test: VariableAssignment) -> bool:
 
 
 STEPS: Final = {
-    Kind.SLEEP: StepType(SLEEP_NODE.arrive, _has_slept),
+    Kind.SLEEP: StepType(_start_sleep, _has_slept),
     Kind.EXTERNAL_EVENT: StepType(
         _expect_event, _claim_event, _event_content, _cancel_event, EXTERNAL_EVENT_NODE.output, _change_event
     ),
