@@ -38,6 +38,8 @@ def call(store: Any, method: Method, path: str, *data: Any) -> Any:
             return None
         if method == "get_part":
             return _part(store, path, *data)
+        if method == "head":
+            return store.head(path)["last_modified"].timestamp()
         answer = getattr(store, method)(path, *data)
         return bytes(answer.bytes()) if method == "get" else _paths(answer) if method == "list" else None
     except Exception as error:

@@ -2,7 +2,8 @@
 
 An object's owner is the root run, the schedule or the keyed event for which it was written. `HOUR` is the time of
 writing. The collector removes only objects of past hours, and writers use only the current one, so a removal cannot
-meet a new run that has the id and the content of a deleted one.
+meet a new run that has the id and the content of a deleted one. An erasure cannot wait for that, so the collector then
+asks the store when each object was written.
 """
 
 import json

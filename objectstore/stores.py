@@ -11,6 +11,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import IO, Any, Final, Protocol, cast, override
 
+from konik.objectstore import names
 from konik.objectstore.bucket_calls import call
 from konik.objectstore.bucket_clients import BucketClients, Clients, GivenClient
 from konik.objectstore.buckets import ChecksumFallback, first_line, local_path
@@ -21,6 +22,8 @@ STALL_SECONDS: Final = 20.0
 STEP_BYTES: Final = 1 << 20
 """How much a directory reads, or writes and syncs, at once."""
 CREATIONS_MAX: Final = 3
+BUCKET_TIME_STEP_S: Final = 1
+"""A bucket rounds the time of a write down to a second."""
 
 
 class ObjectStore(Protocol):
@@ -41,6 +44,9 @@ class ObjectStore(Protocol):
     def has(self, path: str) -> bool:
         """Whether the object is known to exist."""
         ...
+
+    def written_s(self, path: str) -> float | None:
+        """Returns the latest time at which the object may have been written, or None if there is no such object."""
 
     def paths(self, folder: str) -> Iterator[str]:
         """Yields the paths below a folder, at any depth."""
@@ -92,6 +98,9 @@ class Directory:
                     file.flush()
                     os.fsync(descriptor)
                     progress()
+            # The clock that dates the object's name is closer to the cluster's than that of a file server.
+            with suppress(OSError):  # Some network file systems refuse it.
+                os.utime(temporary, (now_s := names.now(), now_s))
             os.replace(temporary, target)
         except BaseException:
             os.unlink(temporary)
@@ -133,6 +142,14 @@ class Directory:
 
     def has(self, path: str) -> bool:
         return self._request(lambda _: (self._root / path).is_file())
+
+    def written_s(self, path: str) -> float | None:
+        def read(_: Progress) -> float | None:
+            with suppress(FileNotFoundError):
+                return (self._root / path).stat().st_mtime
+            return None
+
+        return self._request(read)
 
     def paths(self, folder: str) -> Iterator[str]:
         files, folders = self._request(partial(_entries, self._root / folder))
@@ -227,6 +244,11 @@ class Bucket:
             call(self._store, "head", path)
             return True
         return False
+
+    def written_s(self, path: str) -> float | None:
+        with self._translating_errors(), suppress(FileNotFoundError):
+            return cast(float, call(self._store, "head", path)) + BUCKET_TIME_STEP_S
+        return None
 
     def paths(self, folder: str) -> Iterator[str]:
         with self._translating_errors():

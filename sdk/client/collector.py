@@ -14,7 +14,7 @@ The collector keeps the objects whose users it cannot know. That affects those t
 they were written before a gap in the feed, or up to 70 minutes after a gap or the first collector's start. A handover
 counts as a gap. Masked or sealed events with untyped parts delay the removal of all earlier objects.
 
-An erased run counts as deleted, and the objects that it had skip the minimum age and the mark.
+An erased run counts as deleted, and the objects that it had skip the minimum age and the mark. Later ones do not.
 
 Objects that are older than their tenant stay, and so do those that a schedule or an event gives to a run with a very
 long id. In the test kit, objects age by the real clock.
@@ -22,11 +22,11 @@ long id. In the test kit, objects age by the real clock.
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Callable, Container, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator
 from contextlib import aclosing, suppress
 from datetime import timedelta
 from functools import partial
-from itertools import chain, islice
+from itertools import chain, compress, islice
 from typing import Final
 
 from google.protobuf.message import Message
@@ -35,7 +35,6 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.objectstore import names as object_names
 from konik.objectstore.names import (
@@ -52,10 +51,11 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Change
 from konik.sdk.client.feed_acks import OUTAGES
 from konik.sdk.client.object_claim import Claim
+from konik.sdk.client.object_erasures import Erasures
 from konik.sdk.client.object_handover import NotHandedOver
 from konik.sdk.client.object_marks import Mark, Marks, object_at
-from konik.sdk.client.object_owners import founded_s, is_erased, open_events, possible_ancestor, record_of
-from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner, erasure_path, owner_of
+from konik.sdk.client.object_owners import erased_ms, founded_s, is_erased, open_events, possible_ancestor, record_of
+from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner, erasure_ms, owner_of
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
@@ -154,8 +154,7 @@ class _Collector:
         self._sent_events: dict[str, float] = {}
         """As `Records.sent_events`. While there is none, a run's objects cannot leave it, and need no release."""
         self._read_specs = set[bytes]()
-        self._erased_s: dict[Owner, float] = {}
-        """For each owner met in this sweep, the time up to which its objects were those of an erased run."""
+        self._erasures = Erasures(self._store)
 
     # The feed
 
@@ -260,7 +259,7 @@ class _Collector:
     async def sweep(self) -> None:
         """Drops the holds of deleted runs, and examines every object."""
         await self._claim.verify()
-        self._erased_s.clear()
+        self._erasures.clear()
         self._read_specs.clear()  # A deleted version's number can be given again.
         await self._read_new_specs()
         await self._claim.load()
@@ -284,11 +283,12 @@ class _Collector:
     async def _review(self, marks: list[Mark]) -> list[Mark]:
         """Drops the marks on objects that are used again or gone. Returns the others that are not due."""
         offered = {owner: await self._offered_from_s(owner) for owner in {mark.name.owner for mark in marks}}
+        erased = await self._erased_among(mark.name for mark in marks)
         await self._claim.verify()
         waiting = []
         for mark in marks:
             is_used = mark.name.hour_s >= offered[mark.name.owner]
-            if not is_used and not self._is_due(mark):
+            if not is_used and not self._is_due(mark) and mark.name not in erased:
                 waiting.append(mark)
             elif is_used or not await asyncio.to_thread(self._store.has, mark.name.path):
                 await asyncio.to_thread(self._store.remove, mark.path)
@@ -302,30 +302,36 @@ class _Collector:
                 self._note_erasure(owner, await record_of(self._client, owner))
 
     def _note_erasure(self, owner: Owner, record: Message | None) -> None:
-        if isinstance(record, WfRun) and is_erased(record):
-            self._erased_s[owner] = max(self._erased_s.get(owner, 0), record.erasure.time.seconds + CLOCK_SKEW_S_MAX)
+        if (time_ms := erased_ms(record)) is not None:
+            self._erasures.add(owner, time_ms, last_hour_s=time_ms / 1000 + CLOCK_SKEW_S_MAX)
 
-    def _is_erased(self, name: ObjectName) -> bool:
-        return name.hour_s <= self._erased_s.get(name.owner, -1)
+    async def _erased_among(self, names: Iterable[ObjectName]) -> set[ObjectName]:
+        candidates = [name for name in names if self._erasures.concern(name.owner)]
+        return set(
+            compress(candidates, await _in_threads(partial(self._erasures.include, name) for name in candidates))
+        )
 
     def _is_young(self, name: ObjectName) -> bool:
-        return name.hour_s + HOUR_S + self._min_age_s > object_names.now() and not self._is_erased(name)
+        return name.hour_s + HOUR_S + self._min_age_s > object_names.now()
 
     def _is_due(self, mark: Mark) -> bool:
         """This cluster may have used the object between another cluster's mark and the handover."""
         since_s = max(mark.hour_s + HOUR_S, self._claim.handover_s)
-        is_over = not self._keep_unused_s or since_s + self._keep_unused_s <= object_names.now()
-        return is_over or self._is_erased(mark.name)
+        return not self._keep_unused_s or since_s + self._keep_unused_s <= object_names.now()
 
     async def _drop_ended(self, notes: list[Note]) -> None:
         """A holder may have sent its objects on, so its end counts only when the feed has caught up with it."""
         holders = {(each.kind, each.subject) for each in notes if each.is_hold}
         records = {each: await record_of(self._client, self._as_owner(*each)) for each in holders}
-        erased = [each for each in notes if each.is_hold and is_erased(records[each.kind, each.subject])]
+        erased = {
+            hold: time_ms
+            for hold in notes
+            if hold.is_hold and (time_ms := erased_ms(records[hold.kind, hold.subject])) is not None
+        }
         ended = [*erased, *(each for each in notes if each.is_hold and records[each.kind, each.subject] is None)]
         await self._claim.verify()
-        await _in_threads(partial(self._records.note_erasure, each) for each in erased)
-        for note in (*erased, *(each for each in notes if each.kind == "erased")):
+        noted = await _in_threads(partial(self._records.note_erasure, *erasure) for erasure in erased.items())
+        for note in (*noted, *(each for each in notes if each.kind == "erased")):
             await self._on_erased_holder(note)
         if ended:
             await self._read_new_specs()
@@ -337,10 +343,10 @@ class _Collector:
     async def _on_erased_holder(self, note: Note) -> None:
         """The note lasts as long as an object that it concerns, because removing a shared one takes two sweeps."""
         if (owner := owner_of(note)) is not None:
-            self._erased_s[owner] = max(self._erased_s.get(owner, 0), note.hour_s)
+            self._erasures.add(owner, erasure_ms(note), note.hour_s)
         names = filter(None, map(object_at, await asyncio.to_thread(self._paths, owner) if owner else ()))
         if not any(name.hour_s <= note.hour_s for name in names):
-            await asyncio.to_thread(self._store.remove, erasure_path(note))
+            await asyncio.to_thread(self._store.remove, note.path)
 
     def _is_read(self, hour_s: float) -> bool:
         return hour_s + _SETTLED_S <= self._read_until_s
@@ -355,10 +361,10 @@ class _Collector:
     async def _collect(self, paths: Iterable[str]) -> Counter[str]:
         """Returns how many objects it has kept for each reason."""
         old, kept = defaultdict[Owner, list[ObjectName]](list), Counter[str]()
-        for path in paths:
-            if (name := object_at(path)) is None:
-                continue
-            if self._is_young(name):
+        found = list(filter(None, map(object_at, paths)))
+        erased = await self._erased_among(filter(self._is_young, found))
+        for name in found:
+            if self._is_young(name) and name not in erased:
                 kept[_YOUNG] += 1
             # An object from before the cluster was founded cannot be one of its own.
             elif not self._claim.is_confirmed or name.hour_s + _SETTLED_S < self._founded_s:
@@ -420,17 +426,22 @@ class _Collector:
             log.info("Removed %d of the objects in %s", len(due), owner.folder)
         return kept + Counter({_UNUSED: len(unused) - len(due)})
 
-    async def _mark(self, names: list[ObjectName], unused: Container[ObjectName]) -> dict[ObjectName, list[Mark]]:
+    async def _mark(self, names: list[ObjectName], unused: Collection[ObjectName]) -> dict[ObjectName, list[Mark]]:
         """Marks the unused objects, and unmarks the others. Returns those that are due, with their marks."""
         found = defaultdict[ObjectName, list[Mark]](list)
         for mark in await asyncio.to_thread(self._marks.beside, names):
             found[mark.name].append(mark)
+        erased = await self._erased_among(unused)  # Only now, because a sender may have written one again.
         due = {}
         writes = list[Callable[[], None]]()
         for name in names:
             if name not in unused:
                 writes += (partial(self._store.remove, mark.path) for mark in found[name])
-            elif not found[name] and self._keep_unused_s and not self._is_erased(name):
+            elif name in erased:
+                due[name] = found[name]
+            elif self._is_young(name):
+                continue
+            elif not found[name] and self._keep_unused_s:
                 writes.append(partial(self._marks.add, name, object_names.now()))
             elif all(map(self._is_due, found[name])):
                 due[name] = found[name]

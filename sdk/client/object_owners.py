@@ -61,6 +61,11 @@ def is_erased(record: Message | None) -> bool:
     return isinstance(record, WfRun) and record.erasure.is_complete
 
 
+def erased_ms(record: Message | None) -> int | None:
+    """Returns the time of the erasure for which `is_erased` holds."""
+    return record.erasure.time.ToMilliseconds() if isinstance(record, WfRun) and is_erased(record) else None
+
+
 async def possible_ancestor(client: Client, owner: Owner) -> WfRun | None:
     """Returns a run whose child the owner may have been. A sender that cannot tell writes its objects for the child."""
     id = owner.names[-1] if owner.kind == "runs" else ""

@@ -8,7 +8,7 @@
     TENANT/holds/OWNER…/HOUR-run-ROOT      a run has received objects of this owner
     TENANT/holds/OWNER…/HOUR-key-KEY       an event with such objects waits at a key
     TENANT/holds/OWNER…/HOUR-gone-LATER    such a holder was found gone in the hour LATER
-    TENANT/holds/OWNER…/HOUR-erased-run    such a holder was erased
+    TENANT/holds/OWNER…/HOUR-erased-TIME   such a holder was erased at this time, in milliseconds
     TENANT/holds/OWNER…/HOUR-free-OBJECT   the owner has stopped giving an object to runs
 
 Every method blocks.
@@ -17,6 +17,7 @@ Every method blocks.
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from math import inf
 from typing import Final, Literal, NamedTuple
 
 from konik.objectstore.names import HOUR_S, OWNER_KINDS, ObjectName, Owner, hour_start_s, hour_text, segment, text_of
@@ -72,8 +73,9 @@ def owner_of(note: Note) -> Owner | None:
     return Owner(text_of(tenant), kind, tuple(map(text_of, names))) if kind in OWNER_KINDS else None
 
 
-def erasure_path(hold: Note) -> str:
-    return f"{hold.path.rpartition('/')[0]}/{hour_text(hold.hour_s)}-erased-run"
+def erasure_ms(note: Note) -> float:
+    """Returns the time in the note of an erasure. A note of release 0.8.0 has none."""
+    return int(note.subject) if note.subject.isdigit() else inf
 
 
 class Records:
@@ -125,8 +127,10 @@ class Records:
     def note_gone(self, hold: Note, time_s: float) -> None:
         self._store.put(f"{hold.path.rpartition('/')[0]}/{hour_text(hold.hour_s)}-gone-{hour_text(time_s)}", b"")
 
-    def note_erasure(self, hold: Note) -> None:
-        self._store.put(erasure_path(hold), b"")
+    def note_erasure(self, hold: Note, time_ms: int) -> Note:
+        path = f"{hold.path.rpartition('/')[0]}/{hour_text(hold.hour_s)}-erased-{time_ms}"
+        self._store.put(path, b"")
+        return Note(path, hold.hour_s, "erased", str(time_ms))
 
     def note_release(self, name: ObjectName, time_s: float) -> None:
         self._store.put(f"{self._folder(name.owner)}/{hour_text(time_s)}-free-{name.file}", b"")

@@ -42,7 +42,7 @@ def _in_definition() -> Owner:
 
 
 _owner: Final = ContextVar[Callable[[], Owner]]("owner", default=_no_owner)
-_task_inputs: Final = ContextVar[Iterable[VarNameAndVal]]("task_inputs", default=())
+_task_inputs: Final = ContextVar[Iterable[VarNameAndVal] | None]("task_inputs", default=None)
 
 
 def begin_upload() -> Owner:
@@ -57,11 +57,15 @@ def receiver() -> Owner | None:
 
 def task_inputs() -> Iterable[VariableValue]:
     """The inputs of the task whose values are converted. Its run has their objects already."""
-    return (each.value for each in _task_inputs.get())
+    return (each.value for each in _task_inputs.get() or ())
 
 
 def in_task(scheduled: ScheduledTask) -> AbstractContextManager[None]:
     return setting(_task_inputs, scheduled.variables)
+
+
+def is_in_task() -> bool:
+    return _task_inputs.get() is not None
 
 
 def is_defining() -> bool:

@@ -66,7 +66,7 @@ MUTANTS = (
     Mutant(
         "objects: an unused object is first marked",
         COLLECTOR,
-        "elif not found[name] and self._keep_unused_s and not self._is_erased(name):",
+        "elif not found[name] and self._keep_unused_s:",
         "elif False:",
         TEST + "an_object_stays_for_15_days_after_it_is_first_found_unused",
     ),

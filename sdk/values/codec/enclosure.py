@@ -61,7 +61,8 @@ def enclose(marking: Marking, write: Callable[[], Document], *, is_file: bool = 
         assert key is not None, "an envelope has a marker"
         return {marking.key: head + base64.b64encode(key.seal(data, head)).decode()}
     path, store = owner.path_for(_digest(data, key, head + owner.folder), is_file=is_file), settings.store()
-    if not store.has(path):
+    # A sender writes an equal object again. It may be that of an erased run, which the collector tells by its time.
+    if not (transfers.is_in_task() and store.has(path)):
         store.put(path, data if key is None else key.seal(data, head + path))
     return {marking.key: head + path}
 

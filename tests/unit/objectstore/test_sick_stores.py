@@ -153,6 +153,14 @@ def test_a_store_in_memory_keeps_objects_of_any_size():
     assert store.get("a") == bytes(2 * MIB)
 
 
+def test_the_time_of_an_object_is_never_before_its_write(tmp_path):
+    for store in (object_store(tmp_path), object_store("memory:///")):
+        before_s = time.time() - 0.001
+        store.put("a", b"")
+        assert store.written_s("a") >= before_s
+        assert store.written_s("b") is None
+
+
 @pytest.mark.parametrize("request_name", REQUESTS)
 def test_a_directory_that_has_vanished_is_not_created_again(tmp_path, request_name):
     store = object_store(tmp_path / "objects")

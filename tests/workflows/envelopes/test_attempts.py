@@ -155,5 +155,5 @@ async def test_a_transfer_leaves_the_event_loop_of_a_client_and_of_a_worker_free
     report = await asyncio.create_task(attempts.run(doubled, scheduled))
 
     assert "$stored" in report.output.json_obj
-    assert len(threads) == 6
+    assert len(threads) == 5
     assert threading.current_thread() not in threads

@@ -6,7 +6,9 @@ import pytest
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.sdk import Event, collect_objects, workflow
+from konik.objectstore.names import Owner
+from konik.sdk import Event, collect_objects, to_value, workflow
+from konik.sdk.values.transfers import owned_by
 from tests.workflows.envelopes.clinic import Scan, files
 from tests.workflows.envelopes.collected_runs import World, returns, spawns, waits
 
@@ -74,3 +76,33 @@ async def test_the_object_of_an_event_goes_with_the_last_run_that_holds_it_and_s
     assert await after_pass(world) == []
     await after_pass(world)
     assert not [file for file in files(objects) if "quixotrevel" in str(file)]
+
+
+def upload(world, owner, content):
+    """Writes an object a minute later without its command, as an outbox does."""
+    world.cluster.skip(timedelta(minutes=1))
+    with owned_by(lambda: owner):
+        to_value(content, Scan)
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+@pytest.mark.parametrize("content", [b"new", b"first"])
+async def test_an_upload_for_the_id_of_an_erased_run_stays(objects, monkeypatch, is_deleted, content):
+    world = await started(objects, monkeypatch, returns)
+    await (await world.client.start(returns.options(id="ada"), b"first")).erase()
+    if is_deleted:
+        world.delete_all(returns)
+    upload(world, Owner("default", "runs", ("ada",)), content)
+    assert await after_pass(world) == [content]
+
+
+async def test_an_upload_for_the_key_of_an_erased_run_stays(objects, monkeypatch):
+    world = await started(objects, monkeypatch, receives)
+    run = await world.client.start(receives, "ada")
+    await world.client.send(scanned, "ada", b"first")
+    await run.erase()
+    upload(world, Owner("default", "events", ("scanned", "ada")), b"new")
+    for _ in range(3):
+        left = await after_pass(world)
+        world.cluster.skip(HOURS)
+    assert left == [b"new"]
