@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 
 import structlog
@@ -14,6 +15,9 @@ from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
 from konik.cluster.operations.health.presence import announce_callers
 from konik.cluster.replica.reserve import reserve_bytes
+from konik.objectstore.buckets import local_path
+from konik.objectstore.errors import SettingError
+from konik.objectstore.mounts import MountedDirectory
 from konik.server.auth import visitors
 from konik.server.auth.callers import Identify, Listener, as_anonymous, by_certificate
 from konik.server.auth.certificate_uses import Authorities, CertificateUses
@@ -62,8 +66,8 @@ class Server:
         self._serving, self._administration = router, Administration(router.partitions, config)
         self.store_requests = StoreRequests()
         self._transfers = Transfers()
-        spool = UploadSpool(config.data_dir, partial(reserve_bytes, config))
-        self._files = partial(FileStore, spool=spool, requests=self.store_requests, transfers=self._transfers)
+        self._spool = UploadSpool(config.data_dir, partial(reserve_bytes, config))
+        self._data_dir = config.data_dir
         self._exports = NodeExports(router, config.data_dir, partial(reserve_bytes, config))
         self.health = self._administration.health
         announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
@@ -102,6 +106,14 @@ class Server:
             heartbeat = nodes.route(router.partitions, unverified, origins, partial(nodes.local_console, config))
             self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
             self.local_routes += [*console.routes(), heartbeat, EventSources(router, capacity.readers_max).route, *api]
+
+    def _files(self, location: str | None, bytes_max: int) -> FileStore:
+        directory = None
+        with suppress(SettingError):  # A mistyped URL is reported with the first file.
+            if location is not None and (root := local_path(location)) is not None:
+                directory = MountedDirectory(root.absolute(), self._data_dir)
+                self.store_requests.watch(location, directory)
+        return FileStore(location, bytes_max, self._spool, self.store_requests, self._transfers, directory)
 
     def _handlers(self, listener: Listener) -> Handlers:
         return handlers(self._serving, self._admin(listener), listener) | self._exports.handlers(listener)

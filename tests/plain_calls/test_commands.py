@@ -159,6 +159,7 @@ backups list backups
 backups fetch backups two.backup
 backups verify one.backup
 backups forget
+objects accept
 objects take-over
 partition split 0
 member add node-4

@@ -8,7 +8,9 @@ from typing import Annotated
 import typer
 
 from konik.api.inputs.quantities import parse_seconds
+from konik.objectstore import mounts
 from konik.objectstore.names import HOUR_S
+from konik.objectstore.stores import Directory
 from konik.sdk.cli.arguments import Yes, confirmed, duration
 from konik.sdk.cli.connection import Certificates, Server, ask, ask_cluster, until_sigterm
 from konik.sdk.cli.errors import UsageError, as_usage_error
@@ -64,6 +66,22 @@ def collect(
             typer.echo(f"removed {count} object{'' if count == 1 else 's'}")
         else:
             ask_cluster(server, certificates, lambda client: until_sigterm(collector(client)))
+
+
+@app.command()
+def accept(yes: Yes = False) -> None:
+    """Let the nodes use the directory in KONIK_OBJECTS in place of the one that they have used at that path.
+
+    A node refuses files while its directory is missing. Run this only for a new store, and never while a mount is
+    missing, because the nodes would then write to their own disks.
+    """
+    store = settings.store()
+    if not isinstance(store, Directory):
+        raise UsageError(f"{store} is a bucket, which the nodes use without this command")
+    if not yes and not confirmed(f"Nodes will write files to {store} as it is mounted now. Continue?"):
+        raise typer.Exit(1)
+    mounts.accept(store)
+    typer.echo(f"the nodes now accept {store}")
 
 
 @app.command("take-over")

@@ -8,6 +8,7 @@ from http import HTTPStatus
 from typing import Final
 
 from konik.api.inputs.media_types import START_BYTES
+from konik.objectstore.mounts import MountedDirectory
 from konik.objectstore.names import Owner
 from konik.objectstore.stores import ObjectStore, object_store
 from konik.server.http.plain.responses import Problem
@@ -32,9 +33,17 @@ class FileStore:
     """The files of one listener. Each method raises Problem."""
 
     def __init__(
-        self, location: str | None, bytes_max: int, spool: UploadSpool, requests: StoreRequests, transfers: Transfers
+        self,
+        location: str | None,
+        bytes_max: int,
+        spool: UploadSpool,
+        requests: StoreRequests,
+        transfers: Transfers,
+        directory: MountedDirectory | None = None,
     ) -> None:
+        """`directory` is the store, if the location is a path."""
         self._configured = location
+        self._directory = directory
         self._bytes_max = bytes_max
         self.spool = spool
         self._requests = requests
@@ -125,4 +134,4 @@ class FileStore:
 
     @cached_property
     def _store(self) -> ObjectStore:
-        return object_store(self._location)
+        return self._directory or object_store(self._location)

@@ -4,7 +4,8 @@ Each request has a thread of its own, which the process does not wait for when i
 delays only the requests that it has received.
 
 A store's reads fail from a failed read until the next successful one, and so do its writes. Meanwhile the node probes
-the store, so that the problem lasts exactly as long as its cause, even without callers.
+the store, so that the problem lasts exactly as long as its cause, even without callers. It also probes a
+directory from its start until that is in use, to know it again after a restart (`objectstore/mounts.py`).
 """
 
 import _thread
@@ -19,6 +20,7 @@ import structlog
 
 from konik.api.pb.health_pb2 import ObjectStoreFailures
 from konik.objectstore.errors import SettingError, ValueAccessError
+from konik.objectstore.mounts import MountedDirectory
 from konik.objectstore.watchdog import settle
 from konik.server.http.plain.responses import Problem
 from konik.server.runtime import yield_to_commands
@@ -46,6 +48,13 @@ class StoreRequests:
     def __init__(self) -> None:
         self._failures: dict[tuple[str, Operation], _Failure] = {}
         """By the store's location."""
+        self._unrecorded: dict[str, MountedDirectory] = {}
+        """The directories that are probed until the node has recorded them, by their locations."""
+        self._checks: dict[str, Future[bool]] = {}
+
+    def watch(self, location: str, directory: MountedDirectory) -> None:
+        """Has `run` check the directory, which another node or a worker may be the first to use."""
+        self._unrecorded[location] = directory
 
     async def make[T](
         self,
@@ -80,12 +89,26 @@ class StoreRequests:
         """Probes the stores that fail until it is cancelled. It keeps announcing their failures, and then their end."""
         was_failing = False
         while True:
+            self._check_directories()
             self._probe()
             failing = {operation for _, operation in self._failures}
             if failing or was_failing:
                 await announce(ObjectStoreFailures(reads="read" in failing, writes="write" in failing))
             was_failing = bool(failing)
             await asyncio.sleep(PROBE_SECONDS)
+
+    def _check_directories(self) -> None:
+        for location, directory in list(self._unrecorded.items()):
+            if (check := self._checks.get(location)) is not None and not check.done():
+                continue
+            if check is not None and (error := check.exception()) is not None:
+                if (location, "write") not in self._failures:
+                    log.error("the object store has failed", operation="write", reason=str(error))
+                    self._failures[location, "write"] = _Failure(directory.check, monotonic())
+            elif check is not None and check.result():
+                del self._unrecorded[location]
+                continue
+            self._checks[location] = _in_thread(directory.check)
 
     def _probe(self) -> None:
         for key, failure in list(self._failures.items()):

@@ -12,6 +12,7 @@ import pytest
 
 from konik.objectstore import stores
 from konik.objectstore.errors import ValueAccessError
+from konik.objectstore.mounts import MountedDirectory
 from konik.objectstore.names import Owner
 from konik.server.http.plain import file_store, store_requests
 from konik.server.http.plain.file_store import CHUNK_BYTES, FileStore
@@ -174,3 +175,27 @@ async def test_the_uploads_of_all_listeners_together_leave_the_reserve_and_room_
         await put(first, bytes(2 * CHUNK_BYTES), then=while_in_flight)
     assert counts == {("disk",): 2}
     second.admit(3 * CHUNK_BYTES)
+
+
+async def test_a_missing_mount_is_announced_from_the_start_until_it_returns(requests, tmp_path, monkeypatch):
+    monkeypatch.setattr(store_requests, "PROBE_SECONDS", 0.005)
+    root, announced = tmp_path / "objects", []
+    MountedDirectory(root, tmp_path).put("old", b"")
+    root.rename(tmp_path / "away")
+    directory = MountedDirectory(root, tmp_path)
+    requests.watch(str(root), directory)
+    files = FileStore(str(root), 100, UploadSpool(tmp_path, lambda: 0), requests, Transfers(), directory)
+
+    async def announce(failures):
+        announced.append(failures.writes)
+
+    probing = asyncio.create_task(requests.run(announce))
+    await until(lambda: any(announced))
+    with pytest.raises(Problem) as refusal:
+        await put(files, b"new")
+    assert (refusal.value.status, root.exists()) == (503, False)
+
+    (tmp_path / "away").rename(root)
+    await until(lambda: not announced[-1])
+    assert await read(files, await put(files, b"new"), 0, 3) == b"new"
+    probing.cancel()
