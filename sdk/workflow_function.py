@@ -114,6 +114,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise WorkflowError(f"{function!r} is not a function; write one that calls it, with @workflow above it")
         source_files.remember(function)  # The file may change before the function is compiled.
+        self._has_default_name = not name
         name = name or prefixed(function, dashed(function.__name__))
         if not is_a_name(name):
             raise WorkflowError(f"{name!r} is not a valid workflow name; use letters, digits and hyphens in name='…'")
@@ -155,6 +156,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
                 searchable=self.searchable,
                 retention=self._retention,
                 debug_logs=self._debug_logs,
+                has_default_name=self._has_default_name,
                 warned=() if self._compiled is None else self._compiled.warnings,
             )
 
@@ -173,8 +175,8 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
 
         New code becomes the current version. Code that the cluster already has changes nothing, so a process can call
         this at every start without reverting a deploy or a rollback. It refuses what a deploy refuses: it raises
-        AlreadyExists for an incompatible change of a task, and DeployError for any other. Raises WorkflowError for
-        workflows that call each other or that the cluster is too old for.
+        AlreadyExists for an incompatible change of a task or a name that has another owner, and DeployError for any
+        other change. Raises WorkflowError for workflows that call each other or that the cluster is too old for.
         """
         # Imported late, because it imports gRPC.
         every = [each.compiled for each in with_children(self)]

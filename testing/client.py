@@ -57,6 +57,7 @@ class EngineClient(Client):
 
     _long_poll_s = math.inf  # An engine has no failover, so `call` can be told the caller's whole timeout.
     _may_block = True
+    _records_name_owners = False  # A test has stand-ins for tasks, and a workflow's versions in several modules.
 
     def __init__(
         self,

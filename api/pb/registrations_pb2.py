@@ -28,6 +28,8 @@ from konik.api.pb import limits_pb2 as konik_dot_v1_dot_limits__pb2
 konik_dot_v1_dot_limits__pb2.DESCRIPTOR
 from konik.api.pb import metadata_requests_pb2 as konik_dot_v1_dot_metadata__requests__pb2
 konik_dot_v1_dot_metadata__requests__pb2.DESCRIPTOR
+from konik.api.pb import name_owners_pb2 as konik_dot_v1_dot_name__owners__pb2
+konik_dot_v1_dot_name__owners__pb2.DESCRIPTOR
 from konik.api.pb import standalone_pb2 as konik_dot_v1_dot_standalone__pb2
 konik_dot_v1_dot_standalone__pb2.DESCRIPTOR
 from konik.api.pb import user_task_requests_pb2 as konik_dot_v1_dot_user__task__requests__pb2
@@ -36,15 +38,15 @@ from konik.api.pb import webhooks_pb2 as konik_dot_v1_dot_webhooks__pb2
 konik_dot_v1_dot_webhooks__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ckonik/v1/registrations.proto\x12\x08konik.v1\x1a\x1dkonik/v1/event_requests.proto\x1a\x15konik/v1/limits.proto\x1a konik/v1/metadata_requests.proto\x1a\x19konik/v1/standalone.proto\x1a!konik/v1/user_task_requests.proto\x1a\x17konik/v1/webhooks.proto\"\x8c\x04\n\x0cRegistration\x12-\n\x07wf_spec\x18\x01 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequestH\x00\x12/\n\x08task_def\x18\x02 \x01(\x0b\x32\x1b.konik.v1.PutTaskDefRequestH\x00\x12=\n\x0fstandalone_task\x18\x03 \x01(\x0b\x32\".konik.v1.PutStandaloneTaskRequestH\x00\x12\x33\n\nstruct_def\x18\x04 \x01(\x0b\x32\x1d.konik.v1.PutStructDefRequestH\x00\x12\x38\n\ruser_task_def\x18\x05 \x01(\x0b\x32\x1f.konik.v1.PutUserTaskDefRequestH\x00\x12\x42\n\x12\x65xternal_event_def\x18\x06 \x01(\x0b\x32$.konik.v1.PutExternalEventDefRequestH\x00\x12\x42\n\x12workflow_event_def\x18\x07 \x01(\x0b\x32$.konik.v1.PutWorkflowEventDefRequestH\x00\x12*\n\x05limit\x18\x08 \x01(\x0b\x32\x19.konik.v1.PutLimitRequestH\x00\x12/\n\x07webhook\x18\xf4\x1c \x01(\x0b\x32\x1b.konik.v1.PutWebhookRequestH\x00\x42\t\n\x07request\"9\n\x13UnchangedDefinition\x12\x15\n\x08response\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_responseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ckonik/v1/registrations.proto\x12\x08konik.v1\x1a\x1dkonik/v1/event_requests.proto\x1a\x15konik/v1/limits.proto\x1a konik/v1/metadata_requests.proto\x1a\x1akonik/v1/name_owners.proto\x1a\x19konik/v1/standalone.proto\x1a!konik/v1/user_task_requests.proto\x1a\x17konik/v1/webhooks.proto\"\x84\x05\n\x0cRegistration\x12-\n\x07wf_spec\x18\x01 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequestH\x00\x12/\n\x08task_def\x18\x02 \x01(\x0b\x32\x1b.konik.v1.PutTaskDefRequestH\x00\x12=\n\x0fstandalone_task\x18\x03 \x01(\x0b\x32\".konik.v1.PutStandaloneTaskRequestH\x00\x12\x33\n\nstruct_def\x18\x04 \x01(\x0b\x32\x1d.konik.v1.PutStructDefRequestH\x00\x12\x38\n\ruser_task_def\x18\x05 \x01(\x0b\x32\x1f.konik.v1.PutUserTaskDefRequestH\x00\x12\x42\n\x12\x65xternal_event_def\x18\x06 \x01(\x0b\x32$.konik.v1.PutExternalEventDefRequestH\x00\x12\x42\n\x12workflow_event_def\x18\x07 \x01(\x0b\x32$.konik.v1.PutWorkflowEventDefRequestH\x00\x12*\n\x05limit\x18\x08 \x01(\x0b\x32\x19.konik.v1.PutLimitRequestH\x00\x12/\n\x07webhook\x18\xf4\x1c \x01(\x0b\x32\x1b.konik.v1.PutWebhookRequestH\x00\x12\x36\n\x0btask_owners\x18\xcc! \x01(\x0b\x32\x1e.konik.v1.PutTaskOwnersRequestH\x00\x12>\n\x0fworkflow_owners\x18\xcd! \x01(\x0b\x32\".konik.v1.PutWorkflowOwnersRequestH\x00\x42\t\n\x07request\"9\n\x13UnchangedDefinition\x12\x15\n\x08response\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_responseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.registrations_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_REGISTRATION']._serialized_start=218
-  _globals['_REGISTRATION']._serialized_end=742
-  _globals['_UNCHANGEDDEFINITION']._serialized_start=744
-  _globals['_UNCHANGEDDEFINITION']._serialized_end=801
+  _globals['_REGISTRATION']._serialized_start=246
+  _globals['_REGISTRATION']._serialized_end=890
+  _globals['_UNCHANGEDDEFINITION']._serialized_start=892
+  _globals['_UNCHANGEDDEFINITION']._serialized_end=949
 # @@protoc_insertion_point(module_scope)

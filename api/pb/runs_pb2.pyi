@@ -7,6 +7,7 @@ from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
+from konik.api.pb import name_owners_pb2 as _name_owners_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import requesters_pb2 as _requesters_pb2
 from konik.api.pb import retention_pb2 as _retention_pb2

@@ -1010,6 +1010,10 @@ export interface FormVote {
   history?: UserTaskEvent[];
 }
 
+export interface FormerOwners {
+  owners?: NameOwner[];
+}
+
 export interface Founding {
   id?: string;
   name?: string;
@@ -1754,6 +1758,19 @@ export interface MigrationVars {
   varAssignmentByVarName?: Record<string, VariableAssignment>;
 }
 
+export interface NameOrigin {
+  name?: string;
+  project?: string;
+  module?: string;
+  fingerprint?: string;
+}
+
+export interface NameOwner {
+  name?: string;
+  project?: string;
+  modules?: string[];
+}
+
 export interface Node {
   outgoingEdges?: Edge[];
   failureHandlers?: FailureHandlerDef[];
@@ -2273,6 +2290,11 @@ export interface PutTaskDefRequest {
   addsMembers?: boolean;
 }
 
+export interface PutTaskOwnersRequest {
+  origins?: NameOrigin[];
+  adopts?: boolean;
+}
+
 export interface PutTenantRequest {
   id?: string;
   outputTopicConfig?: OutputTopicConfig;
@@ -2324,6 +2346,11 @@ export interface PutWorkflowMigrationPlanRequest {
   majorVersion?: number;
   revision?: number;
   threadMigrations?: Record<string, ThreadMigrationPlanRequest>;
+}
+
+export interface PutWorkflowOwnersRequest {
+  origins?: NameOrigin[];
+  adopts?: boolean;
 }
 
 export interface QueuePauses {
@@ -2465,6 +2492,8 @@ export interface Registration {
   workflowEventDef?: PutWorkflowEventDefRequest;
   limit?: PutLimitRequest;
   webhook?: PutWebhookRequest;
+  taskOwners?: PutTaskOwnersRequest;
+  workflowOwners?: PutWorkflowOwnersRequest;
 }
 
 export interface ReleaseTaskPermitRequest {
@@ -4697,6 +4726,8 @@ export interface Methods {
   "konik.v1.Runs/ListRunActions": [ListRunActionsRequest, RunActionList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];
+  "konik.v1.Runs/PutTaskOwners": [PutTaskOwnersRequest, FormerOwners];
+  "konik.v1.Runs/PutWorkflowOwners": [PutWorkflowOwnersRequest, FormerOwners];
   "konik.v1.Runs/PutWebhook": [PutWebhookRequest, WebhookDef];
   "konik.v1.Runs/DeleteWebhook": [DeleteWebhookRequest, Record<string, never>];
   "konik.v1.Runs/DeliverWebhook": [DeliverWebhookRequest, WebhookDelivery];
@@ -4816,6 +4847,8 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Runs/PauseQueues",
   "konik.v1.Runs/CancelBulkJob",
   "konik.v1.Runs/PutRequest",
+  "konik.v1.Runs/PutTaskOwners",
+  "konik.v1.Runs/PutWorkflowOwners",
   "konik.v1.Runs/PutWebhook",
   "konik.v1.Runs/DeleteWebhook",
   "konik.v1.Runs/DeliverWebhook",

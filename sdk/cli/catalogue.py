@@ -22,6 +22,7 @@ COMMANDS: Final = {
     "migrate": "migrate:migrate",
     "rollback": "deploy:rollback",
     "undeploy": "deploy:undeploy",
+    "adopt": "adopt:adopt",
     "start": "start:start",
     "result": "outcomes:result",
     "variables": "outcomes:variables",

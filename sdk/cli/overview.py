@@ -25,7 +25,7 @@ GROUPS: Final = {
     "Send to runs": "interrupt, request, webhook, form, assign",
     "Repair runs": "set, rewind, fail, bulk",
     "Inspect runs": "find, queue, variables, events, steps, tail, record, audit",
-    "Change code": "migrate, rollback, undeploy, graph, schema",
+    "Change code": "migrate, rollback, undeploy, adopt, graph, schema",
     "Manage data": "subscription, export, objects, retention, compact, erase",
     "Set up nodes": "init, certs, check, server, administrator, role, bench, version",
     "Operate nodes": "status, health, member, leader, partition, rebalance",

@@ -105,6 +105,8 @@ class Client(Connection):
     none responded in time, or the subclass for the cluster's status. A retried command runs only once.
     """
 
+    _records_name_owners = True
+
     def __init__(
         self,
         servers: str | Iterable[str] = "localhost:2023",

@@ -9,7 +9,7 @@ import typing
 import warnings
 from collections.abc import Callable, Container, Generator, Iterable, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
 from types import FunctionType, NoneType
@@ -115,6 +115,9 @@ class Compiled:
     """The FILE:LINE of each log call whose line is not stored."""
     redundant_validations: list[str]
     """The FILE:LINE of each `validate` for a value that the workflow has checked on its arrival."""
+    function: Callable[..., Any]
+    has_default_name: bool = False
+    """Whether its name is that of its function, which another project's function may have by chance."""
 
 
 def compiled(
@@ -125,6 +128,7 @@ def compiled(
     searchable: Sequence[str] | None = None,
     retention: WorkflowRetentionPolicy | None = None,
     debug_logs: bool = False,
+    has_default_name: bool = False,
     warned: Container[tuple[str, int, str]] = (),
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
@@ -152,7 +156,7 @@ def compiled(
         for file, line, message in result.warnings:
             if (file, line, message) not in warned:
                 warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
-    return result
+    return replace(result, has_default_name=has_default_name)
 
 
 @contextmanager
@@ -241,6 +245,7 @@ def compile_source(
             can_wait_long=failed_gathers.can_wait_long(to),
         ),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
+        function=source.function,
         is_declaration=is_declaration,
         warnings=sorted(to.warnings),
         dropped_logs=sorted(to.module.dropped_logs),

@@ -1,6 +1,6 @@
 """What registration needs of the compiler's result."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
@@ -20,6 +20,10 @@ class CompiledWorkflow(Protocol):
     def exchanged(self) -> Mapping[tuple[str, str], Any]: ...
     @property
     def is_declaration(self) -> bool: ...
+    @property
+    def function(self) -> Callable[..., Any]: ...
+    @property
+    def has_default_name(self) -> bool: ...
     @property
     def declared_children(self) -> frozenset[str]: ...
     @property

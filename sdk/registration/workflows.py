@@ -38,6 +38,7 @@ from konik.sdk.registration import (
     declarations,
     event_retention,
     limit_settings,
+    name_owners,
     standalone,
     superseded,
     unchanged,
@@ -97,6 +98,7 @@ async def register_workflows(
     names = dict.fromkeys(each.request.name for each in workflows)
     workflows = [each for each in workflows if each.request.name not in declared.skipped]
     marks, specs = fingerprints(workflows), dict(declared.deployed)
+    await name_owners.put(client, name_owners.of_workflows(workflows, marks))
     versions = dict[str, WfSpec | None]()
     if not is_deploy:
         versions, staying = await _known_versions(client, workflows, marks)
@@ -310,6 +312,7 @@ async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) ->
 
 async def register_worker(client: MetadataClient, tasks: Sequence[Task[Any]]) -> tuple[list[int], dict[str, WfSpec]]:
     """Like `register_served`. It also returns the result of `standalone.register_for_worker`."""
+    await name_owners.put(client, name_owners.of_tasks(tasks))
     with suppress(PermissionDenied):  # A deploy registers them too, and the cluster refuses a task without its structs.
         await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
     revisions = await concurrently(client, partial(register_unless_stored, client), tasks)

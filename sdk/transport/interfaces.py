@@ -43,6 +43,7 @@ class ApiClient(Caller, Protocol):
 
     _long_poll_s: float
     _may_block: bool
+    _records_name_owners: bool
     _has_random_run_ids: bool
     _tenant: str
     _interceptors: Sequence[Any]

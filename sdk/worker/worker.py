@@ -224,7 +224,7 @@ class Worker:
 
         `run` calls this too. Call it earlier if a workflow that needs the TaskDefs is registered before the worker
         runs. Raises AlreadyExists, with the reason, if a task that workflows call has changed incompatibly, or if a
-        live worker has a task's default name from another module.
+        task's default name belongs to another project, or a live worker has it from another module.
         """
         if not self._is_registered:
             await self._through_outages(self._register_all)

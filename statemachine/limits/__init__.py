@@ -270,6 +270,9 @@ TASK_ATTEMPTS_KEPT_MAX = 2_000
 UNLIMITED_ATTEMPTS_KEPT_MAX = 20
 """Attempts stored in a TaskRun with unlimited retries."""
 
+OWNER_MODULES_KEPT = 8
+"""How many of the modules that have defined a workflow may deploy it without a project."""
+
 QUEUE_PAUSES_MAX = 1_000
 """Paused tasks and queues of one tenant."""
 

@@ -52,6 +52,7 @@ from konik.api.pb.internal_pb2 import (
 )
 from konik.api.pb.limits_pb2 import Claim, LimitDef, LimitKey
 from konik.api.pb.metrics_pb2 import MetricWindow
+from konik.api.pb.name_owners_pb2 import NameOwner
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.retention_pb2 import RetentionRules
@@ -142,6 +143,7 @@ RUN_ACTIONS = Table(RunAction, keys.PART_ACTION)
 INCIDENTS = Table(Incident)
 INCIDENT_MEMBERSHIPS = Table(IncidentMembership, keys.PART_INCIDENT_MEMBERSHIP)
 RETENTION_RULES = Table(RetentionRules)
+NAME_OWNERS = Table(NameOwner)
 LIMIT_DEFS = Table(LimitDef)
 LIMIT_KEYS = Table(LimitKey)
 CLAIMS = Table(Claim, keys.PART_CLAIM)
@@ -170,6 +172,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.SWITCH_RULE: SWITCH_RULES,
     keys.RETENTION_RULES: RETENTION_RULES,
     keys.SERVED_VERSIONS: SERVED_VERSIONS,
+    keys.NAME_OWNER: NAME_OWNERS,
     keys.PLAIN_TASK: PLAIN_TASKS,
     keys.QUEUE_PAUSES: QUEUE_PAUSES,
     keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
@@ -188,6 +191,7 @@ def _by_name(table: bytes) -> Callable[[str, str], bytes]:
 
 task_def_key = keys.cached(1024)(_by_name(keys.TASK_DEF))
 external_event_def_key = keys.cached(1024)(_by_name(keys.EXTERNAL_EVENT_DEF))
+name_owner_key = _by_name(keys.NAME_OWNER)
 webhook_def_key = _by_name(keys.WEBHOOK_DEF)
 workflow_event_def_key = _by_name(keys.WORKFLOW_EVENT_DEF)
 user_task_def_prefix = _by_name(keys.USER_TASK_DEF)

@@ -178,7 +178,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(_first_slot, "cursor"): "AcknowledgeChanges",
     # Changes and searches of definitions, and what only partition 0 records: workers, and the use of quotas.
     _always(DEFINITIONS): """
-        PutRetention GetRetention
+        PutRetention GetRetention PutTaskOwners PutWorkflowOwners
         PutWfSpec DeleteWfSpec SearchWfSpec MigrateWfSpec PutSwitchRule PutStandaloneTask
         PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan SearchWorkflowMigrationPlan
         PutTaskDef DeleteTaskDef SearchTaskDef PutUserTaskDef DeleteUserTaskDef SearchUserTaskDef

@@ -633,6 +633,8 @@ GITHUB_DELIVERY_IDS: Final = Change(9)
 """A webhook can ask whether it has a delivery, so the listener can tell GitHub's events with equal bodies apart."""
 STRIPE_TEST_EVENTS: Final = Change(9)
 """A test event of a connected account of Stripe matches only a route that names `livemode`."""
+NAME_OWNERS: Final = Change(9)
+"""The default name of a task or a workflow belongs to a Python project."""
 RETENTION_PROGRESS: Final = Change(9)
 """A bulk job that applies a retention records the start time of the last run that it has passed."""
 EXPIRING_RESULTS: Final = Change(9)

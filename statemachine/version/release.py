@@ -262,6 +262,9 @@ _ADDED_IN_9: Final = {
     "VariableValue": "omitted_bytes",
     "LHTaskError": "is_too_large is_result_lost",
     "Ticket": "reads_large_calls",
+    "PutTaskOwnersRequest": "origins adopts",
+    "PutWorkflowOwnersRequest": "origins adopts",
+    "NameOrigin": "name project module fingerprint",
     "SupplyResultRequest": "task_run_id result reason",
     "PutTaskDefRequest": "begins_stored_result adds_members",
 }

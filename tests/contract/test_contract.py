@@ -46,6 +46,7 @@ ADDITIONS = {
     "internal_pb2",
     "reviews_pb2",
     "limits_pb2",
+    "name_owners_pb2",
     "webhooks_pb2",
     "overview_pb2",
     "permits_pb2",

@@ -356,6 +356,7 @@ OWN_TABLES: dict[Table[Message], bytes] = {
     tables.SWITCH_PLANS: keys.SWITCH_PLAN,
     tables.SWITCH_RULES: keys.SWITCH_RULE,
     tables.SERVED_VERSIONS: keys.SERVED_VERSIONS,
+    tables.NAME_OWNERS: keys.NAME_OWNER,
     tables.PLAIN_TASKS: keys.PLAIN_TASK,
     tables.PRINCIPALS: keys.PRINCIPAL,
     tables.QUOTAS: keys.QUOTA,

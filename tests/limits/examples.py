@@ -296,6 +296,8 @@ def world():
         ("RegisterTaskWorker", {"task_worker_id": "worker", "task_def_id": {"name": "work"}}),
         ("PutExternalEvent", {"wf_run_id": {"id": "waiter"}, **paid}),
         ("PutCorrelatedEvent", {"key": "key", **paid}),
+        ("PutTaskOwners", {"origins": [{"name": "work", "project": "shop", "module": "tasks"}]}),
+        ("PutWorkflowOwners", {"origins": [{"name": "python", "project": "shop", "module": "flows"}]}),
         ("PutWebhook", WEBHOOK | {"name": "new"}),
         ("DeliverWebhook", {"name": "bank", "id": "1", "body": b'{"type": 1, "id": 1}', "github_event": "push"}),
         ("DeleteWebhook", {"name": "bank", "event": "settled"}),

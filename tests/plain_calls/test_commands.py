@@ -57,6 +57,7 @@ deploy {app}
 migrate waits
 rollback {changed}
 undeploy done
+adopt {app}
 start done
 result {finished}
 variables {run}

@@ -102,6 +102,7 @@ class Shell:
 def shell(shared_cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     """With a worker for its tasks."""
     folder = tmp_path_factory.mktemp("program")
+    (folder / "pyproject.toml").write_text("project.name = 'calling'")  # Its workflows can then move to another module.
     (folder / "calling.py").write_text(PROGRAM)
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(folder)

@@ -59,6 +59,7 @@ NEW = edited(
 
 def release(text: str, folder: Path, name: str = "shop") -> ModuleType:
     """Imports the text from a new file. Its workflows, task and event have names that start with `name`."""
+    (folder / "pyproject.toml").write_text("project.name = 'shop'")  # The files are releases of one project.
     path = folder / f"{name.replace('-', '_')}_{len(list(folder.glob('*.py')))}.py"
     path.write_text(text.replace("NAME", name))
     spec = importlib.util.spec_from_file_location(path.stem, path)

@@ -113,7 +113,7 @@ OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLi
     CancelBulkJob DeleteBulkJob PauseQueues PutRetention PutWfSpec DeleteWfSpec PutStandaloneTask RegisterTaskWorker
     PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan ScheduleWf PauseSchedule ResumeSchedule CancelBackfill
     EditSchedule RefreshTimeZone DeleteScheduledWfRun PutSubscription DeleteSubscription AcknowledgeChanges
-    PutWebhook DeleteWebhook"""
+    PutTaskOwners PutWorkflowOwners PutWebhook DeleteWebhook"""
 
 
 def test_every_command_is_recorded_or_known_to_need_no_record():

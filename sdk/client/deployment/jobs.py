@@ -15,7 +15,7 @@ from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import limit_settings, specs, task_limits, unchanged
+from konik.sdk.registration import limit_settings, name_owners, specs, task_limits, unchanged
 from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.tasks import TaskChange, has_only_jobs, task_change
 from konik.sdk.resources.machine_version import is_konik
@@ -67,6 +67,7 @@ async def plan(client: ApiClient, tasks: Sequence[Task[Any]], called: Collection
     limit_settings.agreed(task_limits.declarations(tasks))
     if not tasks or not await is_konik(client):
         return changes
+    await name_owners.check(client, name_owners.of_tasks(tasks))
     uses = await concurrently(client, partial(_use_of, client), tasks)
     for task, (current, has_jobs, live, schedules) in zip(tasks, uses, strict=True):
         if has_jobs or schedules or task.name not in called:
@@ -99,6 +100,7 @@ async def deploy(client: MetadataClient, changes: Sequence[JobChange]) -> list[J
     registered = list[JobChange]()
     for change in changes:
         try:
+            await name_owners.put(client, name_owners.of_tasks([change.task]))
             await register(client, change.task, force=change.signature is not None)
         except (InvalidArgument, InvalidOption, PermissionDenied, ResourceExhausted) as error:
             log.warning("The task %s was not registered for jobs: %s", change.task.name, error)

@@ -26,6 +26,7 @@ from konik.sdk.registration import (
     declarations,
     limit_settings,
     meanings,
+    name_owners,
     schedule_inputs,
     shared_types,
 )
@@ -133,7 +134,9 @@ async def plan_deploy(
     names = [each.name for each in every]
     if twice := [name for name in names if names.count(name) > 1]:
         raise DeployError(f"two workflows are named {twice[0]}. Give one another name: @workflow(name='…')")
-    marks = fingerprints([each.compiled for each in every])
+    compiled = [each.compiled for each in every]
+    marks = fingerprints(compiled)
+    await name_owners.check(client, name_owners.of_workflows(compiled, marks))
     changes = list[WorkflowChange]()
     checked = list[checks.Version]()
     refusals = list(declared.refusals.values())

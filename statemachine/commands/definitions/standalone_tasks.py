@@ -11,7 +11,6 @@ from itertools import islice
 from konik.api.pb.security_pb2 import ACL_TASK, WRITE_METADATA
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.api.programs import module_names
 from konik.statemachine import limits, version
 from konik.statemachine.commands.definitions import wf_specs
 from konik.statemachine.context import Context
@@ -63,13 +62,12 @@ def put_standalone_task(context: Context, request: PutStandaloneTaskRequest) -> 
 
 def _require_no_namesake(context: Context, task: str, module: str) -> None:
     """Two services' functions can have one name by chance, and their workers would then run each other's calls."""
-    for other in (plan.spec.job.module for plan in job_versions.live(context, task)):
-        if module_names.are_different(module, other):
-            raise already_exists(
-                f"the task {task} is defined in {module}, but a live worker has it from {other}, so they would run "
-                "each other's calls. If they are two tasks, give this one another name: @task(name='…'). If the "
-                f"function has moved, write @task(name='{task}')"
-            )
+    if other := job_versions.namesake(context, task, module):
+        raise already_exists(
+            f"the task {task} is defined in {module}, but a live worker has it from {other}, so they would run "
+            "each other's calls. If they are two tasks, give this one another name: @task(name='…'). If the "
+            f"function has moved, write @task(name='{task}')"
+        )
 
 
 def _put_for_caller(context: Context, spec: WfSpec) -> WfSpec:

@@ -5,11 +5,11 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, PutTaskDefRequest
 from konik.api.pb.security_pb2 import ACL_TASK, WRITE_METADATA
 from konik.api.pb.task_def_pb2 import TaskDef
-from konik.statemachine.commands.definitions import standalone_tasks
+from konik.statemachine.commands.definitions import name_owners, standalone_tasks
 from konik.statemachine.commands.definitions.task_def_revisions import merge_masks, revise
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.limits.names import require_name
+from konik.statemachine.limits.names import TASK_PREFIX, require_name
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
@@ -81,6 +81,7 @@ def delete_task_def(context: Context, request: DeleteTaskDefRequest) -> Empty:
     _check_deletion(context, request)
     remove(context, request.id.name)
     standalone_tasks.retire(context, request.id.name)
+    name_owners.on_deleted(context, TASK_PREFIX + request.id.name)
     return Empty()
 
 

@@ -1,7 +1,7 @@
 """GetUnchangedDefinition, with which a deploy or a starting worker skips the commands that would change nothing.
 
 The query runs the command itself, and discards its writes. It never refuses: the client then sends the command, and
-gets the refusal from there.
+gets the refusal from there. The exceptions are refusals that a deploy must know before it changes anything.
 """
 
 from contextlib import suppress
@@ -36,6 +36,8 @@ def get_unchanged_definition(reader: Reader, registration: Registration) -> Unch
         except Rejection as rejection:
             if field == "webhook" and rejection.code in (Code.ALREADY_EXISTS, Code.PERMISSION_DENIED):
                 raise  # A deploy registers its webhooks last, and must not stop halfway.
+            if field in ("task_owners", "workflow_owners") and rejection.code is Code.ALREADY_EXISTS:
+                raise
             return UnchangedDefinition()
         context.flush()
         if not (context.txn.has_writes or context.sent or context.effects):

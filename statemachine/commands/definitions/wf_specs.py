@@ -13,7 +13,7 @@ from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecReq
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import meta, version
-from konik.statemachine.commands.definitions import declared_events
+from konik.statemachine.commands.definitions import declared_events, name_owners
 from konik.statemachine.commands.definitions.usage import require_unused, wf_spec_version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key
@@ -135,6 +135,8 @@ def delete_wf_spec(context: Context, request: DeleteWfSpecRequest) -> Empty:
     retire(context, spec)
     if is_task_name(spec.id.name):
         job_versions.on_deleted(context, spec.id.name.removeprefix(TASK_PREFIX))
+    elif version.NAME_OWNERS.is_active(context.txn) and latest_key(context, spec.id.name) is None:
+        name_owners.on_deleted(context, spec.id.name)
     return Empty()
 
 

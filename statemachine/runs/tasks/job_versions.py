@@ -12,6 +12,7 @@ from typing import Final
 from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.internal_pb2 import ServedVersions, Timer
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs import module_names
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.limits.names import TASK_PREFIX
@@ -48,6 +49,12 @@ def live(context: Context, task: str) -> list[Plan]:
     """Returns the versions that connected workers name. Unlike `served`, it is empty without workers."""
     revisions = _existing(context, task, presence.job_versions(context, task))
     return [plan_at(context, _key(context.tenant, task, revision)) for revision in sorted(revisions)]
+
+
+def namesake(context: Context, task: str, module: str) -> str | None:
+    """Returns another module from which a connected worker has the task's default name, if there is one."""
+    others = (plan.spec.job.module for plan in live(context, task))
+    return next((other for other in others if module_names.are_different(module, other)), None)
 
 
 def is_unnamed(reader: Reader, task: str, id: WfSpecId) -> bool:

@@ -48,8 +48,8 @@ WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
     "PutRetention CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
-    "PutSubscription DeleteSubscription AcknowledgeChanges",
-    "ACL_TASK": "PauseQueues PutTaskDef DeleteTaskDef PutStandaloneTask",
+    "PutSubscription DeleteSubscription AcknowledgeChanges PutWorkflowOwners",
+    "ACL_TASK": "PauseQueues PutTaskDef DeleteTaskDef PutStandaloneTask PutTaskOwners",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef PutWebhook DeleteWebhook",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",
     "ACL_TENANT": "PutTenant",

@@ -241,6 +241,7 @@ OF_MANY_NAMES: dict[str, dict[str, Any]] = {
     "SearchBulkJob": {},
     **dict.fromkeys(("PutWebhook", "DeleteWebhook", "DeliverWebhook", "ListWebhooks", "ListWebhookDeliveries"), {}),
     "GetWebhookDelivery": {},
+    **dict.fromkeys(("PutTaskOwners", "PutWorkflowOwners"), {}),
     "SearchTenant": {},
     "GetTaskDefMetricsWindow": {},
     "ListTaskMetrics": {},
