@@ -16,12 +16,12 @@ from decimal import Decimal
 from typing import Any, NamedTuple
 
 from konik.sdk.compiler.source import signature_of
-from konik.sdk.compiler.translation.module import is_by_user, own_members
 from konik.sdk.compiler.translation.uses import COMPARISON, Operation, classes_in
 from konik.sdk.compiler.types import is_immutable
 from konik.sdk.values import schema
 from konik.sdk.values.annotations import constraints_of, unportable_constraints
 from konik.sdk.values.codec.libraries import changes_format
+from konik.sdk.values.own_members import is_by_user, own_members
 from konik.sdk.values.records import MISSING, Field, hints_of, is_record, library_of, record_of
 
 NONE, ALL = Operation(0), ~Operation.IDENTITY

@@ -12,11 +12,11 @@ from typing import Annotated, Any, Literal, NamedTuple
 
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler.source import Source
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of
 from konik.sdk.values.annotations import is_union, resolved
 from konik.sdk.values.markers import Marking, marking_in
 from konik.sdk.values.narrowing import is_subclass
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import Field, field_types, is_record, record_of
 
 

@@ -19,10 +19,10 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.stand_ins import stand_in
 from konik.sdk.compiler.library import special_results
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, common
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import is_record
 from konik.sdk.values.schema import is_own_class
 

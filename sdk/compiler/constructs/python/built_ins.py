@@ -28,13 +28,13 @@ from konik.sdk.compiler.constructs.python.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
 from konik.sdk.compiler.library import special_results
 from konik.sdk.compiler.translation import zones
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import NONE, Computed, Operand, Scope, is_none, maker_of, type_of
 from konik.sdk.compiler.translation.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, functions_in, generic, item_of
 from konik.sdk.errors import WorkflowError
 from konik.sdk.resources import time_zones
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import is_record, library_of
 

@@ -65,7 +65,6 @@ from konik.sdk.compiler.effects import MUTATORS
 from konik.sdk.compiler.library import equivalent_of, is_named, operations, paths
 from konik.sdk.compiler.source import helper_signature_of, parameters_of, signature_of
 from konik.sdk.compiler.translation import environment, secret_constants
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import BoundMethod, Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, class_of, common, functions_of, hints_of, is_exception_class, item_of
@@ -74,6 +73,7 @@ from konik.sdk.language import primitives, votes
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import validate
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.paths import PATHS
 from konik.sdk.values.records import is_record
 

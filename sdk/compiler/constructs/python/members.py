@@ -21,7 +21,7 @@ from konik.sdk.compiler.constructs.python import initializers, plain_classes, re
 from konik.sdk.compiler.constructs.python.options import Options, add_default, is_assigned_by
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import helper_signature_of, parameters_of, source_of
-from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class, own_members
+from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import MemberUse, Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
@@ -31,6 +31,7 @@ from konik.sdk.lazy_imports import globals_of
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.source_files import SourceLost, literal_defaults
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import is_record, record_of
 
 _Adder = Callable[[type, str, Translator], None]

@@ -18,7 +18,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks import class_options
 from konik.sdk.compiler.checks.class_options import COPYING, DUMPING, Difference, owner_of
 from konik.sdk.compiler.ir import Variable
-from konik.sdk.compiler.translation.module import NotData, is_same, own_members
+from konik.sdk.compiler.translation.module import NotData, is_same
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import NeedsInlining, Translator
 from konik.sdk.compiler.translation.uses import COMPARISON, Operation, Reach, Use
@@ -29,6 +29,7 @@ from konik.sdk.values import schema
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import MISSING, Field, is_record, library_of, record_of
 from konik.sdk.values.schema import has_sealed_default
 

@@ -12,7 +12,6 @@ from konik.sdk.compiler.constructs.common.functions import call_function, inline
 from konik.sdk.compiler.constructs.python.options import default_of, is_assigned_by
 from konik.sdk.compiler.constructs.steps.tasks import passed
 from konik.sdk.compiler.source import parameters_of, signature_of
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.translation.uses import Operation, classes_in
@@ -20,6 +19,7 @@ from konik.sdk.compiler.types import class_of
 from konik.sdk.released_bytecode import names_in
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import MISSING, STRUCTS, is_record, library_of, record_of, validation_of
 
 

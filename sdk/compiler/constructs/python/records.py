@@ -24,7 +24,6 @@ from konik.sdk.compiler.constructs.steps.tasks import passed
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translation import environment
 from konik.sdk.compiler.translation.envelopes import mismatch
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translation.translator import NeedsInlining, Translator
 from konik.sdk.compiler.translation.uses import Operation, classes_in
@@ -36,6 +35,7 @@ from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.libraries import Delegated, ModelShape
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.narrowing import class_of, is_dict
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import MISSING, Field, Validation, is_record, library_of, record_of, validation_of
 
 CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "model_post_init"})

@@ -12,12 +12,12 @@ from konik.sdk.compiler.constructs.python import records, validated_models
 from konik.sdk.compiler.constructs.python.operators import arguments_with_dicts
 from konik.sdk.compiler.constructs.python.options import default_of
 from konik.sdk.compiler.source import signature_of
-from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import class_of
 from konik.sdk.values.annotations import may_be_none
+from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import Field, library_of, record_of, validation_of
 
 _BY_NAME = 'Name each argument, as in `name=row["name"]`, or build it in a @task'
