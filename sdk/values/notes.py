@@ -2,39 +2,27 @@
 
 import inspect
 import typing
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Mapping
 from contextlib import suppress
-from datetime import date, datetime, time, timedelta
-from decimal import Decimal
 from itertools import combinations
 from types import NoneType
-from typing import Annotated, Any, Final
+from typing import Annotated, Any
 
 import msgspec
 
 from konik.api.programs.notes import BLANK, ITEM, Note
 from konik.sdk.errors import TaskSignatureError
-from konik.sdk.values import late_constraints, schema
-from konik.sdk.values.annotations import Var, bare, constraints_of, is_union, resolved
+from konik.sdk.values import class_code, late_constraints, schema
+from konik.sdk.values.annotations import Var, bare, is_secret_class, is_union, resolved
+from konik.sdk.values.codec.choices import has_missing_hook
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, type_name, walk
 from konik.sdk.values.codec.tags import untagged
+from konik.sdk.values.constraints import Constraints
 from konik.sdk.values.markers import Multiline, keywords_of, marking_in
 from konik.sdk.values.narrowing import class_of
-from konik.sdk.values.records import alias_paths, hints_of, is_record, library_of, record_of, validating_settings
-
-_ORDERED: Final = (int, float, Decimal, date, datetime, time, timedelta)
-_SIZED: Final = (str, bytes, list, tuple, set, frozenset, dict)
-_CHECKED: Final[dict[str, tuple[type, ...]]] = {
-    **dict.fromkeys(("gt", "ge", "lt", "le"), _ORDERED),
-    **dict.fromkeys(("min_length", "max_length"), _SIZED),
-    **dict.fromkeys(("multiple_of", "decimal_places", "max_digits"), (int, Decimal)),
-}
-"""The constraints that the cluster checks, each with the classes that it applies to."""
-
-_OF_MSGSPEC: Final = ("gt", "ge", "lt", "le", "multiple_of", "pattern", "min_length", "max_length", "tz")
-_HOOKS: Final = ("__post_init__", "__attrs_post_init__")
+from konik.sdk.values.records import alias_paths, hints_of, is_record, library_of, record_of
 
 
 class NoteReader:
@@ -50,14 +38,19 @@ class NoteReader:
         """Those of which one has only further fields, which a writer in another language may leave out."""
         self._class_id = class_id
         self._open: list[Any] = []
+        self._recursive: list[Any] = []
         self._opens_envelopes = opens_envelopes
 
     def read(self, annotation: Any, place: str = "") -> Note:
         if any(annotation is each for each in self._open):  # An alias or a TypedDict contains itself.
+            self._recursive.append(annotation)
             return Note()
         self._open.append(annotation)
         try:
-            return self._read(resolved(annotation), place)
+            note = self._read(resolved(annotation), place)
+            if has_checks(note) and any(annotation is each for each in self._recursive):
+                self.unchecked.setdefault(place, "a constraint inside a recursive type")
+            return note
         except NameError, RecursionError, TaskSignatureError:  # The compiler refuses such a type where it matters.
             return Note()
         finally:
@@ -79,23 +72,36 @@ class NoteReader:
         match _outermost(schema.describe(annotation, type_name)):
             case "record":
                 self._record(kind)
-                for each in arguments:
-                    self.read(each, place)
+                self._read_unnoted(arguments, place, "a type argument")
             case "typeddict":
                 parts = hints_of(kind)
+                self._read_unnoted(arguments, place, "a type argument")
+                for setting in class_code.settings_of(kind):
+                    self.unchecked.setdefault(place, setting)
+            case "enum" if has_missing_hook(kind):
+                self.unchecked.setdefault(place, f"{kind.__name__}._missing_")
+            case "counter":
+                self._read_unnoted(arguments, place, "a key")
             case "tuple":
                 parts = {str(index): each for index, each in enumerate(arguments)}
             case "list" | "vartuple" | "set" | "frozenset" | "dict" if arguments:
                 parts = {ITEM: arguments[0] if arguments[-1] is ... else arguments[-1]}
+                self._read_unnoted(() if arguments[-1] is ... else arguments[:-1], place, "a key")
+            case "opaque" if is_secret_class(kind):
+                self._read_unnoted(arguments, place, "a secret")
             case form:
                 is_foreign = hasattr(kind, "__get_pydantic_core_schema__")
-                # A run only passes an opaque value on, and the worker that reads it checks it.
-                if is_foreign and form != "opaque" and not type_name(kind).startswith("Secret"):
+                if is_foreign or (form == "opaque" and not class_code.takes_any_scalar(kind)):
                     self.unchecked.setdefault(place, type_name(kind))
-                is_foreign |= form == "opaque"
-                if is_foreign and type_name(kind) == "EmailStr":
+                if type_name(kind) == "EmailStr":
                     return Note(is_email=True)
         return Note(parts=without_blanks({key: self.read(each, place) for key, each in parts.items()}))
+
+    def _read_unnoted(self, annotations: Iterable[Any], place: str, role: str) -> None:
+        """Reads the parts of a type for which a note has no place."""
+        for annotation in annotations:
+            if has_checks(self.read(annotation, place)):
+                self.unchecked.setdefault(place, f"a constraint of {role}")
 
     def _annotated(self, inner: Any, metadata: tuple[Any, ...], place: str) -> Note:
         if (marking := marking_in(metadata)) and not self._opens_envelopes:
@@ -107,16 +113,17 @@ class NoteReader:
             note.checks = {}
         for each in metadata:
             _add_remarks(note, each)
-        for name, bound in constraints_in(metadata).items():
-            if not marking and class_of(bound) in _ORDERED and _class(inner) in _CHECKED.get(name, ()):
-                document = untagged(shape_of(class_of(bound), Dialect.PYDANTIC).write(bound))
-                note.checks[name] = schema.describe(class_of(bound), type_name), document
-            elif name != "strict":
-                self.unchecked.setdefault(place, name)
-                if name == "pattern" and isinstance(bound, str):
-                    note.pattern = bound
-        if late_constraints.is_stripped(Annotated[inner, *metadata]):
-            _drop_checks(note, late_constraints.AFTER_STRIPPING)
+            if _has_discriminating_function(each):
+                self.unchecked.setdefault(place, "its discriminator")
+        constraints = Constraints(inner, metadata)
+        for name, bound in () if marking else constraints.checked.items():
+            document = untagged(shape_of(class_of(bound), Dialect.PYDANTIC).write(bound))
+            note.checks[name] = schema.describe(class_of(bound), type_name), document
+        for name in constraints.unchecked:
+            self.unchecked.setdefault(place, name)
+        if isinstance(pattern := constraints.declared.get("pattern"), str):
+            note.pattern = pattern
+        _drop_checks(note, constraints.late)
         return note
 
     def _record(self, kind: Any) -> None:
@@ -134,8 +141,10 @@ class NoteReader:
             part = self.read(annotation, f"{kind.__name__}.{name}")
             _drop_checks(part, late_constraints.of_field(kind, name))
             note.parts |= without_blanks({name: part})
-        for field_name, validator in () if is_own else _validators(kind):
-            self.unchecked.setdefault(f"{kind.__name__}.{field_name}".rstrip(".*"), validator)
+        for field_name, code in () if is_own else class_code.of_record(kind):
+            self.unchecked.setdefault(f"{kind.__name__}.{field_name}".rstrip(".*"), code)
+        for name in _opaque_fields(kind):
+            self.unchecked.setdefault(f"{kind.__name__}.{name}", "its JSON form")
         for subclass in type.__subclasses__(kind) if len(self._open) > 1 else ():
             self.read(subclass)
 
@@ -149,11 +158,6 @@ def _outermost(described: Any) -> str:
     if isinstance(described, str):
         return described
     return _outermost(described[2]) if described[0] == "recursive" else str(described[0])
-
-
-def _class(annotation: Any) -> Any:
-    """The class in which a value arrives."""
-    return shape_of(bare(annotation), Dialect.PYDANTIC).kind
 
 
 def has_checks(note: Note) -> bool:
@@ -174,10 +178,17 @@ def _add_remarks(note: Note, metadata: Any) -> None:
     note.is_masked |= isinstance(metadata, Var) and metadata.masked
 
 
-def constraints_in(metadata: Iterable[Any]) -> dict[str, Any]:
-    metas = [each for each in metadata if isinstance(each, msgspec.Meta)]
-    found = {name: bound for each in metas for name in _OF_MSGSPEC if (bound := getattr(each, name)) is not None}
-    return constraints_of(metadata) | found
+def _has_discriminating_function(metadata: Any) -> bool:
+    """A `Field` holds a `Discriminator`, which holds a field's name or a function."""
+    discriminator = getattr(metadata, "discriminator", None)
+    return callable(getattr(discriminator, "discriminator", discriminator))
+
+
+def _opaque_fields(kind: type) -> list[str]:
+    """Names the fields of a model that only pydantic can read, although programs may know their types."""
+    shape = shape_of(kind, Dialect.JSON)
+    slots = shape.slots.values() if isinstance(shape, RecordShape) else ()
+    return [slot.field.name for slot in slots if not slot.shape.is_decoded]
 
 
 def _drop_checks(note: Note, names: Container[str]) -> None:
@@ -248,16 +259,3 @@ def _docstring(kind: type) -> str:
     """A dataclass or a named tuple without one gets its signature, or its name."""
     text = inspect.cleandoc(kind.__doc__ or "")
     return "" if text.partition("(")[0] == kind.__name__ else text
-
-
-def _validators(kind: Any) -> Iterator[tuple[str, str]]:
-    """Yields each validator after its field's name. That is empty or `*` for the whole class."""
-    yield from (("", name) for name in _HOOKS if hasattr(kind, name))
-    if (hook := record_of(kind).validator or "").startswith("the setting") or hook == "model_post_init":
-        yield "", hook
-    yield from (("", setting) for setting in validating_settings(getattr(kind, "__pydantic_config__", {})))
-    yield from ((x.name, "its validator") for x in getattr(kind, "__attrs_attrs__", ()) if x.validator or x.converter)
-    if (found := getattr(kind, "__pydantic_decorators__", None)) is not None:
-        every = found.validators | found.field_validators | found.root_validators | found.model_validators
-        for name, each in every.items():
-            yield from ((field, f"the validator {name}") for field in getattr(each.info, "fields", [""]))

@@ -1,13 +1,9 @@
 """Applies the rules of a type that the cluster cannot: validators, patterns, and those inside a `Stored` value."""
 
-import operator
-import re
-import sys
 import typing
-from collections.abc import Callable, Generator, Iterator, Mapping
-from contextlib import suppress
-from datetime import datetime, time
-from functools import lru_cache
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import lru_cache, partial, wraps
 from itertools import repeat
 from types import NoneType
 from typing import Annotated, Any, Final
@@ -16,15 +12,15 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import losses
-from konik.sdk.values.annotations import is_union, resolved
+from konik.sdk.values.annotations import is_alias, is_secret_class, is_union, resolved, substituted, type_bindings
 from konik.sdk.values.codec.classes import FINAL_KEY
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, type_name
-from konik.sdk.values.late_constraints import EARLY_VALIDATORS, is_stripped
 from konik.sdk.values.narrowing import class_of
-from konik.sdk.values.records import hints_of, is_record, record_of
+from konik.sdk.values.records import field_types, hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
-lazy from konik.sdk.values.notes import NoteReader, constraints_in
+lazy from konik.sdk.values import constraints
+lazy from konik.sdk.values.notes import NoteReader
 
 VALIDATED: Final = FINAL_KEY
 """The `VariableValue.claim` of a value that needs no worker to validate it."""
@@ -33,32 +29,31 @@ _CACHED_MAX: Final = 4096
 _MISSES: Final = "does not match"
 """The verb for a rule that the cluster may not check."""
 _BREAKS: Final = "breaks"
-_REFUSED: Final = object()
-
-_HOLDS: Final[dict[str, Callable[[Any, Any], object]]] = {
-    "gt": operator.gt,
-    "ge": operator.ge,
-    "lt": operator.lt,
-    "le": operator.le,
-    "min_length": lambda value, bound: len(value) >= bound,
-    "max_length": lambda value, bound: len(value) <= bound,
-    "multiple_of": lambda value, bound: value / bound % 1 == 0,
-    "pattern": lambda value, bound: re.search(bound, value),
-    "tz": lambda value, bound: not isinstance(value, datetime | time) or (value.tzinfo is not None) == bound,
-}
 
 
+def _cached[R](function: Callable[..., R]) -> Callable[..., R]:
+    """Caches a function whose first argument is an annotation. The metadata of one need not be hashable."""
+    remembering = lru_cache(_CACHED_MAX)(function)
+
+    @wraps(function)
+    def call(annotation: Any, *arguments: Any) -> R:
+        try:
+            hash(annotation)
+        except TypeError:
+            return function(annotation, *arguments)
+        return remembering(annotation, *arguments)
+
+    return call
+
+
+_field_types = _cached(field_types)
+
+
+@_cached
 def needing_python(annotation: Any) -> tuple[str, ...]:
     """Names the rules of a type that only Python can apply, apart from those inside a `Stored` or `Sealed` value."""
-    with suppress(TypeError):  # The metadata of an annotation need not be hashable.
-        return _needing_python(annotation)
-    return _needing_python.__wrapped__(annotation)
-
-
-@lru_cache(_CACHED_MAX)
-def _needing_python(annotation: Any) -> tuple[str, ...]:
     reader = NoteReader(str, opens_envelopes=False)
-    reader.read(annotation)
+    reader.read(tuple[annotation])  # Only inside another type does the reader follow a record's subclasses.
     return tuple(f"{place} ({rule})" if place else rule for place, rule in reader.unchecked.items())
 
 
@@ -108,51 +103,55 @@ def first_problem(value: object, declared: Any) -> str:
     return next(_problems(value, declared, "the value"), "")
 
 
-def _problems(value: Any, annotation: Any, place: str) -> Iterator[str]:
+def _problems(value: Any, annotation: Any, place: str, *, is_in_model: bool = False) -> Iterator[str]:
+    """Inside its own classes, pydantic has applied everything but the constraints of msgspec, which it ignores."""
     annotation = resolved(annotation)
-    kind, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
-    if kind is Annotated:
-        yield from _of_annotated(value, annotation, place)
+    origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
+    inside = partial(_problems, is_in_model=is_in_model)
+    if origin is Annotated:
+        yield from _of_annotated(value, annotation, place, is_in_model)
     elif is_union(annotation):
         members = [each for each in arguments if each is not NoneType and shape_of(each, Dialect.JSON).fits(value)]
-        found = [next(_problems(value, each, place), "") for each in members if value is not None]
+        found = [next(inside(value, each, place), "") for each in members if value is not None]
         yield from found[:1] if all(found) else ()
     elif value is None:
-        if kind in (bool, int, float, str, bytes, list, dict) or is_record(kind):
+        if not is_in_model and (origin in (bool, int, float, str, bytes, list, dict) or is_record(origin)):
             yield f"{place} is None, and not of the type {type_name(annotation)}"
-    elif _is_only_an_annotation(kind) and not isinstance(value, kind):
-        yield from _refused(value, kind, place)
+    elif _is_only_an_annotation(origin) and not isinstance(value, origin):
+        if not is_in_model and (reason := constraints.refusal_of(_adapter(origin), value)):
+            yield f"{place} {_MISSES} its validator: {reason}"
     elif is_record(kind := class_of(value)):
-        yield from _of_fields(value, kind)
-    elif typing.is_typeddict(typing.get_origin(annotation) or annotation):
-        for key, hint in hints_of(typing.get_origin(annotation) or annotation).items():
-            yield from _problems(value[key], hint, f"the key {key}") if key in value else ()
-    elif issubclass(kind, Mapping) and len(arguments) == 2:
+        yield from _of_fields(value, annotation if origin is kind else kind, is_in_model)
+    elif typing.is_typeddict(origin) and issubclass(kind, Mapping):
+        for key, hint in hints_of(origin).items():
+            if key in value:
+                yield from inside(value[key], substituted(hint, type_bindings(annotation, origin)), f"the key {key}")
+    elif issubclass(kind, Mapping) and arguments:
         for key, item in value.items():
-            yield from _problems(key, arguments[0], f"a key of {place}")
-            yield from _problems(item, arguments[1], f"an item of {place}")
-    elif issubclass(kind, list | tuple | set | frozenset) and arguments:
-        is_fixed = typing.get_origin(annotation) is tuple and arguments[-1] is not ...
+            yield from inside(key, arguments[0], f"a key of {place}")
+            yield from inside(item, arguments[1], f"an item of {place}") if len(arguments) == 2 else ()
+    elif issubclass(kind, list | tuple | set | frozenset | deque) and arguments:
+        is_fixed = origin is tuple and arguments[-1] is not ...
         for item, hint in zip(value, arguments if is_fixed else repeat(arguments[0]), strict=False):
-            yield from _problems(item, hint, f"an item of {place}")
+            yield from inside(item, hint, f"an item of {place}")
+    elif arguments and is_secret_class(origin) and isinstance(value, origin):
+        yield from inside(value.get_secret_value(), arguments[0], place)
 
 
-def _of_annotated(value: Any, annotation: Any, place: str) -> Iterator[str]:
-    """As in pydantic, each rule judges what the earlier ones have made of the value."""
+def _of_annotated(value: Any, annotation: Any, place: str, is_in_model: bool) -> Iterator[str]:
+    """Outside a model, a validator checks the value, but does not change it."""
+    demanded = _constraints(annotation, is_in_model)
+    broken = [f"{place} {_BREAKS} {bound}" for bound in demanded.broken_bounds(value)]
+    yield from broken
+    if not broken and (reason := demanded.refusal(value)):
+        yield f"{place} {_MISSES} its validator: {reason}"
+    yield from _problems(value, annotation.__origin__, place, is_in_model=is_in_model)
+
+
+@_cached
+def _constraints(annotation: Any, is_in_model: bool) -> constraints.Constraints:
     inner, *notes = typing.get_args(annotation)
-    strips = isinstance(value, str) and is_stripped(annotation)
-    value = value.strip() if strips else value
-    yield from _broken(value, constraints_in(notes), place, _MISSES if strips else _BREAKS)
-    early = [note for note in reversed(notes) if type(note).__name__ in EARLY_VALIDATORS]
-    built = value
-    for note in (*early, *(note for note in notes if type(note).__name__ not in EARLY_VALIDATORS)):
-        if type(note).__name__ in (*EARLY_VALIDATORS, "AfterValidator"):
-            built = yield from _refused(built, Annotated[Any, note], place)
-            if built is _REFUSED:
-                return
-        elif built is not value:
-            yield from _broken(built, constraints_in([note]), place, _MISSES)
-    yield from _problems(value, inner, place)
+    return constraints.Constraints(inner, list(filter(constraints.is_of_msgspec, notes)) if is_in_model else notes)
 
 
 def _is_only_an_annotation(kind: Any) -> bool:
@@ -160,30 +159,39 @@ def _is_only_an_annotation(kind: Any) -> bool:
     return isinstance(kind, type) and hasattr(kind, "__get_pydantic_core_schema__") and not is_record(kind)
 
 
-def _refused(value: object, annotation: Any, place: str) -> Generator[str, None, Any]:
-    """Returns what pydantic has built, for further rules. Outside a model, Python would not change the value."""
-    try:
-        return _adapter(annotation).validate_python(value)
-    except sys.modules["pydantic"].ValidationError as error:
-        yield f"{place} {_MISSES} its validator: {error.errors(include_input=False)[0]['msg']}"
-        return _REFUSED
+@_cached
+def _adapter(kind: type) -> Any:
+    return constraints.adapter_for(kind)
 
 
-@lru_cache(_CACHED_MAX)
-def _adapter(annotation: Any) -> Any:
-    return sys.modules["pydantic"].TypeAdapter(annotation)
-
-
-def _of_fields(value: object, kind: type) -> Iterator[str]:
-    is_checked = hasattr(kind, "__pydantic_validator__")
+def _of_fields(value: object, annotation: Any, is_in_model: bool) -> Iterator[str]:
+    kind = class_of(value)
+    is_in_model |= hasattr(kind, "__pydantic_validator__")
+    if is_in_model and not _holds_constraint_of_msgspec(annotation):
+        return
+    types = _field_types(annotation)
     for name, field in record_of(kind).fields.items():
         item = getattr(value, name, field.default)
         if item is not field.default and not (class_of(item) is class_of(field.default) and item == field.default):
-            yield from () if is_checked else _problems(item, field.type, f"{kind.__name__}.{name}")
+            yield from _problems(item, types[name], f"{kind.__name__}.{name}", is_in_model=is_in_model)
 
 
-def _broken(value: object, constraints: Mapping[str, Any], place: str, verb: str) -> Iterator[str]:
-    for name, bound in constraints.items():
-        with suppress(TypeError):  # A constraint that does not apply to the value's class holds.
-            if name in _HOLDS and not _HOLDS[name](value, bound):
-                yield f"{place} {_MISSES} {bound}" if name == "pattern" else f"{place} {verb} {name}={bound}"
+@_cached
+def _holds_constraint_of_msgspec(annotation: Any) -> bool:
+    pending, classes = [annotation], set[type]()
+    while pending:
+        if constraints.is_of_msgspec(part := pending.pop()):
+            return True
+        pending += typing.get_args(part)
+        origin = typing.get_origin(part) or part
+        has_parts = is_record(origin) or typing.is_typeddict(origin) or is_alias(origin)
+        if has_parts and origin not in classes:
+            classes.add(origin)
+            pending += _parts_of(origin)
+    return False
+
+
+def _parts_of(kind: Any) -> Iterable[Any]:
+    if is_alias(kind):
+        return [resolved(kind)]
+    return (_field_types(kind) if is_record(kind) else hints_of(kind)).values()

@@ -677,6 +677,8 @@ FINAL_RECORDS: Final = Change(9)
 """In this language version, a run marks the records that it sends to Python code, so no hook changes them twice."""
 MODEL_TEXTS: Final = Change(9)
 """In this language version, a pydantic field takes a padded number, and refuses most malformed strings as invalid."""
+INCOMPARABLE_BOUNDS: Final = Change(9)
+"""In this language version, reading a model skips a bound that only pydantic can compare with the field's value."""
 FURTHER_TIME_FORMATS: Final = Change(9)
 """In this language version, `strptime` reads any text, weeks and `%Z`, and `strftime` has `%l` and its like."""
 JSON_ERROR_DETAILS: Final = Change(9)

@@ -22,6 +22,8 @@ EXCEPTIONS = {
     "sdk/source_files.py": {"co_consts"},
     # A lambda has no name, so its names and constants tell it from another. A mismatch only fails a retry.
     "sdk/language/call_digests.py": {"co_consts", "co_names"},
+    # It recognises the usual default factories by their names. One that it misses only gets a validation step.
+    "sdk/values/class_code.py": {"co_names"},
     # It shows a validator's message only if that is a constant, or if the validator has seen no masked field.
     "sdk/values/reasons.py": {"co_consts", "f_code", "f_locals", "walk_tb"},
     # It prints where an attempt has timed out, and decides nothing.

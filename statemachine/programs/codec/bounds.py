@@ -5,12 +5,13 @@ A test gets only a document that has matched its type's pattern. If it fails, de
 
 from collections.abc import Callable, Collection, Iterable
 from decimal import Decimal
-from typing import Any, Final
+from typing import Any
 
+from konik.api.programs.constraints import NUMBERS, RELATIONS, like
 from konik.statemachine.programs.codec.choices import UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document
-from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, like
+from konik.statemachine.programs.codec.models import CheckedType
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, WireType
 from konik.statemachine.programs.errors import Raised
@@ -18,8 +19,6 @@ from konik.statemachine.programs.meter import Meter
 from konik.statemachine.yielding import paced
 
 Test = Callable[[Document], bool]
-
-_NUMBERS: Final = (int, float, Decimal)
 
 
 def test_of(checked: WireType, meter: Meter) -> Test | None:
@@ -29,16 +28,16 @@ def test_of(checked: WireType, meter: Meter) -> Test | None:
     inner = inner.members[0] if isinstance(inner, UnionType) and len(inner.members) == 1 else inner
     kind: Any = inner.kind if isinstance(inner, ScalarType) else None
     is_sized = kind is str or isinstance(inner, ArrayType | DictType)
-    if not is_sized and kind not in _NUMBERS:
+    if not is_sized and kind not in NUMBERS:
         return None
     measure, relations = len if is_sized else kind, []
     for relation, of, document in checked.constraints:
         try:
             bound = of.read(document, meter, PYDANTIC, LAX)
-            is_number = type(bound) in _NUMBERS and Decimal(bound).is_finite()
+            is_number = type(bound) in NUMBERS and Decimal(bound).is_finite()
             if not is_number or relation.endswith("_length") != is_sized:
                 return None
-            relations.append((RELATIONS[relation][0], like(0 if is_sized else kind(0), bound)))
+            relations.append((RELATIONS[relation], like(0 if is_sized else kind(0), bound)))
         except Raised, OverflowError:
             return None
 

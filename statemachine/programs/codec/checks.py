@@ -11,6 +11,7 @@ from decimal import Decimal
 from typing import Final, NamedTuple
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.constraints import RELATIONS, has_digits
 from konik.api.programs.notes import BLANK, ITEM, Note, Notes
 from konik.statemachine import version
 from konik.statemachine.limits import WRONG_FIELDS_MAX
@@ -18,7 +19,7 @@ from konik.statemachine.programs.codec import verdicts
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document, document_of
-from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, Constraint
+from konik.statemachine.programs.codec.models import CheckedType, Constraint
 from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.screens import Screens
@@ -303,7 +304,7 @@ class ValueCheck:
         ):
             return True
         self.meter.spend(10 * _PART_COST)
-        return verdicts.has_digits(Decimal(value), relation, Decimal(str(bound)))
+        return has_digits(Decimal(value), relation, Decimal(str(bound)))
 
     def _expected(self, declared: WireType, is_member: bool = False) -> str:
         match of := self._unwrapped(declared)[0]:

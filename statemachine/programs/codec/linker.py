@@ -19,11 +19,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
+from konik.api.programs.constraints import RELATIONS
 from konik.api.programs.special_methods import CONSTRUCTOR_HOOKS
 from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
-from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, Constraint
+from konik.statemachine.programs.codec.models import CheckedType, Constraint
 from konik.statemachine.programs.codec.records import NO_DEFAULT, RecordFormat, RecordType, WireField
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.shapes import ModuleShapes

@@ -5,13 +5,13 @@ convert, the result is Unsupported and never a ValidationError.
 """
 
 import math
-import operator
 import re
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import NoneType
 from typing import Final, NamedTuple, override
 
+from konik.api.programs.constraints import are_comparable, is_within
 from konik.statemachine import version
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
@@ -39,15 +39,14 @@ from konik.statemachine.programs.values.kinds import (
 )
 from konik.statemachine.programs.values.mappings import AnySet, Dict, HashTable
 
-RELATIONS: Final = {
-    "gt": (operator.gt, "be greater than"),
-    "ge": (operator.ge, "be greater than or equal to"),
-    "lt": (operator.lt, "be less than"),
-    "le": (operator.le, "be less than or equal to"),
-    "min_length": (operator.ge, "have a length of at least"),
-    "max_length": (operator.le, "have a length of at most"),
+_DEMANDS: Final = {
+    "gt": "be greater than",
+    "ge": "be greater than or equal to",
+    "lt": "be less than",
+    "le": "be less than or equal to",
+    "min_length": "have a length of at least",
+    "max_length": "have a length of at most",
 }
-_ORDERED_NUMBERS: Final = (int, float, Decimal)
 
 
 class Constraint(NamedTuple):
@@ -72,11 +71,12 @@ class CheckedType(WireType):
         meter.enter(1)
         value = self.inner.read(document, meter, dialect, tolerance)
         if meter.checks_constraints and type(value) is not Opaque:  # The worker that gets an opaque one checks it.
-            self.check(value, meter)
+            self.check(value, meter, is_from_python=version.INCOMPARABLE_BOUNDS.is_in(meter.language))
         meter.leave(1)
         return value
 
-    def check(self, value: Value, meter: Meter) -> None:
+    def check(self, value: Value, meter: Meter, *, is_from_python: bool = False) -> None:
+        """pydantic compares more than a run does, such as a naive with an aware datetime, and has then done so."""
         meter.enter(2)
         for relation, of, document in self.constraints if value is not None else ():
             meter.spend(30)
@@ -84,11 +84,11 @@ class CheckedType(WireType):
             if relation.endswith("_length") and isinstance(measured, str | bytes | Sequence | HashTable):
                 measured = len(measured)
             if not are_comparable(measured, bound):
+                if is_from_python:
+                    continue
                 raise unsupported(f"the constraint {relation} on a {type_name(value)}")
-            satisfies, words = RELATIONS[relation]
-            # NaN meets no constraint, and ordering a Decimal NaN would raise.
-            if measured != measured or bound != bound or not satisfies(measured, like(measured, bound)):
-                raise invalid(f"Input should {words} {bound}")
+            if not is_within(measured, relation, bound):
+                raise invalid(f"Input should {_DEMANDS[relation]} {bound}")
         meter.leave(2)
 
     @override
@@ -111,23 +111,6 @@ class CheckedType(WireType):
         document = self.inner.write(value, meter, dialect)
         meter.leave(2)
         return document
-
-
-def are_comparable(value: Value, bound: Value) -> bool:
-    if type(value) in _ORDERED_NUMBERS:
-        return type(bound) in _ORDERED_NUMBERS
-    if type(value) is not type(bound):
-        return False
-    if type(value) in (datetime, time):
-        return (value.utcoffset() is None) == (bound.utcoffset() is None)
-    return type(value) in (date, timedelta)
-
-
-def like(value: Value, bound: Value) -> Value:
-    """Converts a bound to the class of the field, as pydantic does."""
-    if type(value) is Decimal and type(bound) is float:
-        return Decimal(str(bound))
-    return float(bound) if type(value) is float else bound
 
 
 _NUMBERS: Final = (bool, int, float, Decimal)

@@ -11,12 +11,13 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import Final
 
+from konik.api.programs.constraints import DIGIT_RELATIONS, RELATIONS, are_comparable, has_digits, like
 from konik.api.programs.notes import BLANK, ITEM, Note, Notes
 from konik.statemachine.programs.codec import verdicts
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document
-from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, Constraint, are_comparable, like
+from konik.statemachine.programs.codec.models import CheckedType, Constraint
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType, WireField
 from konik.statemachine.programs.codec.scalars import BoolType, DecimalType, FloatType, IntType, ScalarType, StrType
 from konik.statemachine.programs.codec.tags import CLASS, Tagged, as_set, bare
@@ -39,7 +40,6 @@ _LINK_COST: Final = 20
 _CONTAINER_COST: Final = 3
 _BOUND_COST: Final = 3
 _DIGITS_COST: Final = 20
-_DIGIT_RELATIONS: Final = ("multiple_of", "decimal_places", "max_digits")
 _INTEGER: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,17})")
 
 
@@ -338,12 +338,12 @@ def _satisfies(value: Value, relation: str, bound: Value, meter: Meter) -> bool:
         if relation.endswith("_length") and type(value) in (str, bytes, list, dict):
             value = len(value)
         if type(value) is type(bound) is int:
-            return bool(RELATIONS[relation][0](value, bound))
-        return are_comparable(value, bound) and bool(RELATIONS[relation][0](value, like(value, bound)))
-    if relation not in _DIGIT_RELATIONS or type(value) not in (int, Decimal):
+            return bool(RELATIONS[relation](value, bound))
+        return are_comparable(value, bound) and bool(RELATIONS[relation](value, like(value, bound)))
+    if relation not in DIGIT_RELATIONS or type(value) not in (int, Decimal):
         return True
     meter.spend(_DIGITS_COST)
-    return type(bound) in (int, float, Decimal) and verdicts.has_digits(Decimal(value), relation, Decimal(str(bound)))
+    return type(bound) in (int, float, Decimal) and has_digits(Decimal(value), relation, Decimal(str(bound)))
 
 
 class InputScreens:

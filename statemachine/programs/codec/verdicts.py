@@ -7,7 +7,6 @@ import math
 from datetime import datetime
 from decimal import Decimal
 from enum import Enum, auto
-from fractions import Fraction
 from typing import NamedTuple
 
 from konik.api.programs.notes import Note
@@ -108,13 +107,3 @@ def is_meant(value: Value, document: Document, meter: Meter) -> bool:
     if type(value) is datetime and version.NAIVE_DATETIMES.is_in(meter.language):
         return type(bare(document)) is datetime or (type(document) is Tagged and document.name == CLASS)
     return type(value) is float and math.isinf(value) and version.INFINITE_FLOATS.is_in(meter.language)
-
-
-def has_digits(number: Decimal, relation: str, bound: Decimal) -> bool:
-    """As in pydantic, zeros at the end of the fraction do not count. Nothing here depends on the decimal context."""
-    if not (number.is_finite() and bound.is_finite()):
-        return False
-    if relation == "multiple_of":
-        return not bound or Fraction(number) % Fraction(bound) == 0
-    whole, _, fraction = f"{number:f}".lstrip("-0").partition(".")
-    return len(fraction.rstrip("0")) + (len(whole) if relation == "max_digits" else 0) <= bound

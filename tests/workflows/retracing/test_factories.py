@@ -10,6 +10,7 @@ import pytest
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import sleep, workflow
+from konik.sdk.values import rules
 from tests.earlier_versions import activate, cluster_of_version
 from tests.workflows.python import module_of
 from tests.workflows.retracing.library import DAY, deploy, findings, started
@@ -90,6 +91,12 @@ LAYOUTS = {
 REFORMATTED = reduce(lambda text, edit: text.replace(*edit), LAYOUTS.items(), SHOP)
 
 
+@pytest.fixture
+def without_validation(monkeypatch):
+    """Versions 4 and 5 have no step that would run the factory."""
+    monkeypatch.setattr(rules, "needing_python", lambda annotation: ())
+
+
 def shop_with_run(version=5):
     cluster, shop = cluster_of_version(version), module_of(SHOP)
     cluster.deploy(shop.flow)
@@ -108,7 +115,7 @@ def shop_with_run(version=5):
     ],
     ids=["layout", "space in a string", "released and unchanged", "released and changed"],
 )
-@pytest.mark.usefixtures("any_version")
+@pytest.mark.usefixtures("any_version", "without_validation")
 def test_only_the_code_of_a_factory_decides(version, text, moves):
     cluster, run = shop_with_run(version)
     for each in (SHOP.replace("upper", "title"), text):
@@ -116,7 +123,7 @@ def test_only_the_code_of_a_factory_decides(version, text, moves):
     assert findings(run.migrate()) == ([] if moves else ["value:Order.currency"])
 
 
-@pytest.mark.usefixtures("any_version")
+@pytest.mark.usefixtures("any_version", "without_validation")
 def test_comments_and_layout_make_no_new_version():
     (cluster, run), request = shop_with_run(4), GetLatestWfSpecRequest(name="flow")
     for text in (SHOP, REFORMATTED):
