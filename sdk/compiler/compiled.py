@@ -24,6 +24,8 @@ from konik.api.pb.wf_spec_pb2 import WorkflowRetentionPolicy
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks import (
+    form_marks,
+    four_eyes,
     masks,
     module_changes,
     redundant_validations,
@@ -209,6 +211,8 @@ def compile_source(
     sent_values.check(to)
     own_constructors.check_sent(to)
     untyped_results.check(to)
+    form_marks.check(to)
+    four_eyes.check(to)
     _keep_module_objects(to)
     assembler = Assembler(to)
     request = assembler.request(name)
@@ -243,6 +247,7 @@ def compile_source(
             can_fail_masked=bool(masked_errors) or assembler.has_masks,
             is_declaration=is_declaration,
             can_wait_long=failed_gathers.can_wait_long(to),
+            has_lone_key=four_eyes.has_lone_key(to),
         ),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         function=source.function,

@@ -1,4 +1,4 @@
-"""Finds the fields of a record that are `Fixed()` or masked, as the paths of their keys in JSON."""
+"""Finds the fields of a record that have a marker, such as `Fixed()` or a mask, as the paths of their keys in JSON."""
 
 import json
 import typing
@@ -19,12 +19,27 @@ _DEPTH_MAX = 4
 
 def fixed_paths(form: type) -> list[str]:
     """Returns `UserTaskNode.fixed`."""
-    return sorted({json.dumps(keys) for keys, markers in _parts(form, (), ()) if _has(markers, Fixed)})
+    return sorted({json.dumps(keys) for keys, markers, _ in _parts(form, (), ()) if has(markers, Fixed)})
 
 
 def secret_fields(form: type) -> list[str]:
     """Returns `UserTaskNode.secret_fields`: the fields that are masked, or have a masked part."""
     return sorted(each.written for each in record_of(form).fields.values() if schema.is_masked(each.type))
+
+
+def records_in(annotation: Any) -> list[type]:
+    """Returns the record classes of a type and of its parts."""
+    return list(dict.fromkeys(record for _, _, members in _parts(annotation, (), ()) for record in _records(members)))
+
+
+def item_records(annotation: Any) -> set[type]:
+    """Returns those of them that are the items of a collection."""
+    items = (members for keys, _, members in _parts(annotation, (), ()) if keys and keys[-1] is None)
+    return {record for members in items for record in _records(members)}
+
+
+def _records(members: list[Any]) -> Iterator[type]:
+    return filter(is_record, (typing.get_origin(member) or member for member in members))
 
 
 def readable_paths(annotation: Any) -> list[str]:
@@ -36,7 +51,7 @@ def _readable(annotation: Any, keys: _Keys) -> Iterator[_Keys]:
     if not schema.is_masked(annotation):
         yield keys
         return
-    members = _opened(annotation)[1]
+    members = opened(annotation)[1]
     kind: Any = bare(members[0]) if len(members) == 1 and not _is_masked(annotation) else None
     if is_record(kind) and not type.__subclasses__(kind) and len(keys) < _DEPTH_MAX:
         for field in record_of(kind).fields.values():
@@ -44,29 +59,30 @@ def _readable(annotation: Any, keys: _Keys) -> Iterator[_Keys]:
 
 
 def _is_masked(annotation: Any) -> bool:
-    return any(isinstance(each, Var) and each.masked for each in _opened(annotation)[0])
+    return any(isinstance(each, Var) and each.masked for each in opened(annotation)[0])
 
 
-def _has(markers: list[object], kind: type) -> bool:
+def has(markers: list[object], kind: type) -> bool:
+    """A marker without its parentheses counts too."""
     return any(each is kind or isinstance(each, kind) for each in markers)
 
 
-def _opened(annotation: Any) -> tuple[list[object], list[Any]]:
+def opened(annotation: Any) -> tuple[list[object], list[Any]]:
     """Returns the outermost markers of a type, and its members other than None."""
     annotation = resolved(annotation)
     if typing.get_origin(annotation) is Annotated:
-        markers, members = _opened(annotation.__origin__)
+        markers, members = opened(annotation.__origin__)
         return [*annotation.__metadata__, *markers], members
     if is_union(annotation):
-        opened = [_opened(each) for each in typing.get_args(annotation) if each is not NoneType]
-        return [x for markers, _ in opened for x in markers], [x for _, members in opened for x in members]
+        found = [opened(each) for each in typing.get_args(annotation) if each is not NoneType]
+        return [x for markers, _ in found for x in markers], [x for _, members in found for x in members]
     return [], [annotation]
 
 
-def _parts(annotation: Any, keys: _Keys, enclosing: tuple[Any, ...]) -> Iterator[tuple[_Keys, list[object]]]:
-    """Yields each part with its markers. A type that contains itself is entered once."""
-    markers, members = _opened(annotation)
-    yield keys, markers
+def _parts(annotation: Any, keys: _Keys, enclosing: tuple[Any, ...]) -> Iterator[tuple[_Keys, list[object], list[Any]]]:
+    """Yields each part with its markers and its members. A type that contains itself is entered once."""
+    markers, members = opened(annotation)
+    yield keys, markers, members
     for member in (each for each in members if each not in enclosing):
         kind, arguments = typing.get_origin(member) or member, typing.get_args(member)
         if is_record(kind):

@@ -52,7 +52,8 @@ class SignOff(Form):
     def write(self, site, to):
         to.line(f"stage({site.call})")
         content = f"title={site.call}, show=key, initial=Approval(key), due=timedelta(seconds=1), comments=True"
-        options = f'{content}, exclude=[started_by()], distinct="signers", {self.actions(site)}{to.correction("notes")}'
+        key = None if site.inside(Child) else "signers"  # A child with one form cannot have a key.
+        options = f"{content}, exclude=[started_by()], distinct={key!r}, {self.actions(site)}{to.correction('notes')}"
         to.mark(site, "returned", f"ask.answer(Approval, {self.assignee(site)}, {options}).user")
 
     def assignee(self, site):

@@ -342,7 +342,8 @@ class Author:
 
     def sign_off(self, scope):
         content = f", title={self.text(scope)}, show={self.text(scope)}"
-        options = self.pick("", content) + self.pick("", ", notify=announce") + self.pick("", ", distinct=key")
+        distinct = ", distinct=key" if scope.is_root else ""  # A child with one form cannot have a key.
+        options = self.pick("", content) + self.pick("", ", notify=announce") + self.pick("", distinct)
         options += f', escalate=[reassign({self.duration()}, group="heads")]'
         assignee = self.pick('group="sales"', "guest=key") if "notify" in options else 'group="sales"'
         asked = f"ask.answer(Approval, {assignee}, exclude=[started_by()]{options})"

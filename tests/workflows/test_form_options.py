@@ -19,12 +19,14 @@ from konik.sdk import (
     Assignment,
     Var,
     ask,
+    first,
     interrupt,
     parallel,
     reassign,
     reminder,
     restart,
     sleep,
+    spawn,
     started_by,
     task,
     timeout,
@@ -300,6 +302,7 @@ def test_the_answers_of_a_child_and_those_before_a_restart_do_not_count():
     @workflow
     def child() -> None:
         sign()
+        sign()
 
     def flow() -> None:
         child()
@@ -307,7 +310,79 @@ def test_the_answers_of_a_child_and_those_before_a_restart_do_not_count():
         restart()
 
     cluster, _ = started(flow)
-    assert not any(is_refused(cluster, "ada") for _ in range(4))
+    assert not any(is_refused(cluster, name) for name in ("ada", "bob", "ada") * 2)
+
+
+def signs_once(key: str) -> None:
+    sign()
+
+
+def signs_in_either_branch(key: str) -> None:
+    if key:
+        sign("risk")
+    else:
+        sign("legal")
+
+
+def signs_with_a_given_key(key: str) -> None:
+    first(lambda: ask(Vote, group="risk", distinct=key), lambda: paid.wait(key))
+
+
+def signs_beside_a_vote(key: str) -> None:
+    sign()
+    ask.several(Vote, group="board", count=2)
+
+
+def signs_in_a_comprehension(key: str) -> list[str]:
+    return [sign(group) for group in key]
+
+
+def signs_in_parallel(key: str) -> None:
+    for group in parallel(key.split()):
+        sign(group)
+
+
+def signs_with_two_keys_that_may_be_equal(key: str) -> None:
+    sign()
+    ask(Vote, group="risk", distinct=key)
+
+
+def signs_in_a_handler(key: str) -> None:
+    @interrupt(moved)
+    def add_signer(group: str) -> None:
+        sign(group)
+
+    paid.wait(key)
+
+
+@pytest.mark.parametrize("body", [signs_once, signs_in_either_branch, signs_with_a_given_key, signs_beside_a_vote])
+def test_an_awaited_child_whose_key_covers_one_form_is_refused(body):
+    child = workflow(body)
+
+    @workflow
+    def awaits() -> None:
+        child("a")
+
+    @workflow
+    def spawns() -> None:
+        spawn(child, "a")
+
+    with pytest.raises(WorkflowSyntaxError, match=r"covers only one form.*exclude=.*plain function"):
+        awaits.compile()
+    assert spawns.compile() and child.compile()
+
+
+@pytest.mark.parametrize(
+    "body", [signs_in_a_comprehension, signs_in_parallel, signs_with_two_keys_that_may_be_equal, signs_in_a_handler]
+)
+def test_a_child_whose_key_can_cover_several_forms_is_accepted(body):
+    child = workflow(body)
+
+    @workflow
+    def awaits() -> None:
+        child("a")
+
+    assert awaits.compile()
 
 
 @pytest.mark.slow

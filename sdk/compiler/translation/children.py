@@ -17,6 +17,8 @@ class Traits(NamedTuple):
     can_fail_masked: bool
     is_declaration: bool
     can_wait_long: bool
+    has_lone_key: bool
+    """Whether it has a `distinct` key that can cover only one form."""
 
 
 _compiling = ContextVar[tuple[object, ...]]("compiling", default=())

@@ -60,6 +60,10 @@ class Definitions:
     declarations: set[str] = field(default_factory=set)
     """Each external event as one line of Python."""
     forms: dict[str, PutUserTaskDefRequest] = field(default_factory=dict)
+    first_asks: dict[type, Refuse] = field(default_factory=dict)
+    """The line at which each form's class is first asked."""
+    distinct_keys: dict[str, str | None] = field(default_factory=dict)
+    """The `distinct` key of each form that has one, by the name of its step. None stands for a computed key."""
     votes: list[Annotation] = field(default_factory=list)
     """The type of each vote's list of answers."""
     limits: dict[str, PutLimitRequest] = field(default_factory=dict)

@@ -112,6 +112,8 @@ def starter_and_signers_cannot_sign(t):
     ]
     for step in _sign_offs(t.after.open_steps):
         signers = [each.call for each in signed if (each.thread[0], each.scope) == (step.thread[0], step.scope)]
+        if step.site.inside(Child):
+            signers = []  # Its form has no key.
         for name in ("anonymous", *signers) if _form(t, step).user_task_run.status == UNASSIGNED else ():
             if not _form(t, step, name.upper()).refusal:
                 yield f"{name} may answer {step.site}"

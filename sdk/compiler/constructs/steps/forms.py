@@ -147,11 +147,14 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
     if to.definitions.forms.setdefault(definition.name, definition) != definition:
         raise to.refuse(node, f"two forms are named {definition.name}. Rename one of the classes")
     to.definitions.exchanged["form", definition.name] = form
+    to.definitions.first_asks.setdefault(form, to.refusal_at(node))
     step = to.step(definition.name, Node(user_task={"user_task_def_name": definition.name}), node)
     task = step.node.user_task
     strings = {"user": task.user_id, "group": task.user_group, "notes": task.notes}
     for name, field in (strings | {"title": task.title, "distinct": task.distinct, "guest": task.guest}).items():
         _string(step, field, given[name], name, node, to)
+    if not is_none(key := given["distinct"]) and "secret" not in given:  # A vote has that option, and its own key.
+        to.definitions.distinct_keys[step.name] = str(key.value) if isinstance(key, Known) else None
     task.is_secret = given.get("secret") == Known(True)
     _add_content(step, form, given, node, to)
     _add_excluded(step, given["exclude"], node, to)
