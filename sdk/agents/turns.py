@@ -4,10 +4,11 @@ import json
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from importlib import import_module
-from typing import Any, Final, cast
+from typing import Annotated, Any, Final, cast
 
 from konik.sdk.errors import WorkerError
 from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
+from konik.sdk.values.markers import Marking, Sealed, marking_of
 
 _ADAPTERS: Final = {
     "messages": "pydantic_ai",
@@ -28,13 +29,13 @@ class ToolApproval:
 
 
 @dataclass
-class ToolCall:
+class ToolCall[Arguments: str = str]:
     """A tool call that waits for a person's approval."""
 
     id: str
     name: str
-    arguments: str
-    """As JSON. Changing them is an error."""
+    arguments: Arguments
+    """As JSON. Changing them is an error. They are `Sealed` if the conversation is."""
     approval: ToolApproval | None = None
     """The workflow sets it: `call.approval = ask(ToolApproval, …)`."""
 
@@ -49,21 +50,31 @@ class TurnUsage:
 
 
 @dataclass
-class Turn[Output, State]:
+class Turn[Output, State, Arguments: str = str]:
     """The result of an agent's task: an answer, or tool calls that need approval. The next call continues from it.
 
     Write `Turn[str, str]` for an agent that answers in text. `State` is `str`, which may be `Stored` or `Sealed`.
+    If it is `Sealed`, so are the arguments of the pending calls. `Turn[Secret, Secret, str]` lets readers see those.
     """
 
     output: Output | None
     """None while calls are pending."""
-    pending: list[ToolCall]
+    pending: list[ToolCall[Arguments]]
     """Set the `approval` of each, and call the task again without a message."""
     state: State
     """The conversation, in the framework's own format."""
     usage: TurnUsage = field(default_factory=TurnUsage)
     last_agent: str | None = None
     """The name of the agent that has answered or paused, which differs from the first one after a handoff."""
+
+    def __class_getitem__(cls, types: Any) -> Any:
+        """The default of a type parameter cannot depend on the markers of another, so this method supplies it."""
+        match types:
+            case output, state if Marking.SEALED in marking_of(state):
+                types = output, state, Annotated[str, Sealed()]
+            case _:
+                pass
+        return cast(Any, super()).__class_getitem__(types)
 
     def messages(self) -> list[Any]:
         """Returns the conversation as the framework's own messages. It reads `state`, so a workflow cannot call it."""

@@ -73,7 +73,6 @@ def test_an_unknown_tool(framework, server, objects):
     assert server.requests and leaks == []
 
 
-def test_only_the_arguments_of_a_call_that_awaits_approval_are_plain(framework, server, objects):
-    """They are meant for the person who approves, and the guide says so."""
+def test_the_arguments_of_a_call_that_awaits_approval(framework, server, objects):
     run, leaks = searched(FRAMEWORKS[framework](Shop()), f"refund {NUMBER}")
-    assert NUMBER in run.result and leaks == ["log", "state", "feed"]
+    assert NUMBER in run.result and leaks == []

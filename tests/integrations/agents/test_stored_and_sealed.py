@@ -6,7 +6,7 @@ from typing import Annotated
 import pytest
 from pydantic import BaseModel
 
-from konik.sdk import Sealed, Stored, ask, task, workflow
+from konik.sdk import Sealed, Stored, WorkflowSyntaxError, ask, task, workflow
 from konik.sdk.agents import ToolApproval, Turn
 from konik.testing import Cluster
 from tests.integrations.agents.support import FRAMEWORKS, Shop, agent_with, limited, model_calls, think
@@ -15,6 +15,7 @@ pytestmark = pytest.mark.slow
 
 Large = Annotated[str, Stored()]
 Secret = Annotated[str, Sealed()]
+Confided = Turn[Secret, Secret, str]
 
 
 @task(limit=model_calls)
@@ -22,7 +23,7 @@ async def read(message: str | None, previous: Turn[Large, Large] | None) -> Turn
 
 
 @task(limit=model_calls)
-async def confide(message: Secret | None, previous: Turn[Secret, Secret] | None) -> Turn[Secret, Secret]: ...
+async def confide(message: Secret | None, previous: Confided | None) -> Confided: ...
 
 
 @workflow
@@ -76,7 +77,7 @@ def test_a_result_that_is_too_large_fails_the_task_and_does_not_reach_the_model(
 
 
 @pytest.mark.parametrize("framework", FRAMEWORKS)
-def test_the_cluster_sees_nothing_of_a_sealed_conversation_but_what_needs_approval(framework, server, objects):
+def test_the_cluster_sees_nothing_of_a_sealed_conversation_but_what_its_type_shows(framework, server, objects):
     cluster = cluster_with(clinic, confide, FRAMEWORKS[framework](shop := Shop()))
     run = cluster.start(clinic, "lookup 31415926; refund 27182818")
     cluster.skip(timedelta(hours=1))
@@ -85,6 +86,37 @@ def test_the_cluster_sees_nothing_of_a_sealed_conversation_but_what_needs_approv
     assert "31415926" in run.result and (len(shop.calls), len(server.requests)) == (2, 3)
     state = b"".join(cluster.engine.view.pairs.values())
     assert b"27182818" in state and b"31415926" not in state and b"One moment" not in state
+
+
+@task
+async def whisper(message: Secret | None, previous: Turn[Secret, Secret] | None) -> Turn[Secret, Secret]: ...
+
+
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_a_form_shows_sealed_arguments_in_their_envelope(framework, server, objects):
+    @workflow
+    async def approved(message: Secret) -> Secret | None:
+        turn = await whisper(message, None)
+        for call in turn.pending:
+            call.approval = ask(ToolApproval, user="ada", title=call.name, show=call.arguments)
+        return (await whisper(None, turn)).output
+
+    cluster = cluster_with(approved, whisper, FRAMEWORKS[framework](Shop()))
+    run = cluster.start(approved, "refund 27182818")
+    cluster.skip(timedelta(hours=1))
+    assert "$sealed" in str(cluster.form(cluster.forms()[0].id).shown)
+    cluster.answer(ToolApproval(True), user="ada")
+    assert "27182818" in run.result and b"27182818" not in b"".join(cluster.engine.view.pairs.values())
+
+
+def test_sealed_arguments_in_a_forms_notes_are_refused():
+    @workflow
+    async def quoted(message: Secret) -> None:
+        for call in (await whisper(message, None)).pending:
+            ask(ToolApproval, user="ada", notes=f"{call.name} {call.arguments}")
+
+    with pytest.raises(WorkflowSyntaxError, match="Sealed"):
+        quoted.compile()
 
 
 class Verdict(BaseModel):

@@ -10,7 +10,9 @@ from tests.integrations.agents.model_server import ModelServer
 from tests.integrations.agents.support import FRAMEWORKS, Shop
 from tests.releases.applications.support import WEEK, assert_equal, go, until
 
-Conversation = Turn[str, Annotated[str, Sealed()]]
+# The runs of releases before 0.9.0 have plain arguments. The upgrade step keeps them so, with a third type.
+_ARGUMENTS = [str] if len(Turn.__type_params__) == 3 else []
+Conversation = Turn[str, Annotated[str, Sealed()], *_ARGUMENTS]
 
 shop, adapters = Shop(), {}
 

@@ -18,6 +18,7 @@ from konik.sdk.compiler.constructs.common import filled_collections, special_met
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS, READS_ENVIRONMENT
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation import secret_constants
+from konik.sdk.compiler.translation.envelopes import holds_envelope
 from konik.sdk.compiler.translation.masking import EACH, Path, is_masked_whole
 from konik.sdk.compiler.translation.module import content_type
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, type_of
@@ -44,7 +45,7 @@ from konik.sdk.released_bytecode import names_in
 from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
 from konik.sdk.values.paths import PATHS
-from konik.sdk.values.records import is_record, library_of, record_of
+from konik.sdk.values.records import field_types, is_record, library_of, record_of
 
 
 @expression.register
@@ -97,6 +98,8 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     if class_of(owner.type) in (Answer, CommentedAnswer) and name == "value":
         annotation = next(iter(get_args(unwrapped(owner.type))), None)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
+    if is_field and get_args(record := unwrapped(owner.type)) and holds_envelope(applied := field_types(record)[name]):
+        annotation = applied  # The type argument of a generic record has the markers.
     # A field's own annotation then decides its mask, so one masked field does not mask the record's other fields.
     if is_field and isinstance(owner.code, ir.Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
         return Computed(ir.Sensitivity(code, schema.is_masked(annotation)), annotation)
