@@ -9,28 +9,35 @@ from typing import Final
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from konik.sdk.errors import WorkflowError
-from konik.sdk.language.days_off import days_off
+from konik.sdk.language.days_off import Holidays, days_off
 
 _DAYS_MAX: Final = 1_000
 """Counting them takes less than the fuel between two steps."""
 
 
 class Calendar:
-    """The working days of a time zone. `holidays` takes dates, or an object of the `holidays` package.
+    """The working days of a time zone.
 
-    `weekend`, such as `[calendar.FRIDAY]`, defaults to that object's, or to Saturday and Sunday.
+    `holidays` takes an object of the `holidays` package, or dates by year: `{2027: [date(2027, 12, 25)]}`. Counting in
+    another year raises ValueError. `closed` adds a company's own days off, and makes no year known. `weekend`, such as
+    `[calendar.FRIDAY]`, defaults to that of the package's object, or to Saturday and Sunday.
     """
 
     def __init__(
-        self, timezone: str | ZoneInfo, *, holidays: Iterable[date] | None = None, weekend: Iterable[int] | None = None
+        self,
+        timezone: str | ZoneInfo,
+        *,
+        holidays: Holidays | None = None,
+        closed: Iterable[date] = (),
+        weekend: Iterable[int] | None = None,
     ) -> None:
         try:
             self._zone = ZoneInfo(str(timezone))
         except ZoneInfoNotFoundError, ValueError, OSError:
             raise WorkflowError(f"there is no time zone {timezone!r}. Write a name such as 'Europe/Berlin'") from None
         self.timezone = self._zone.key
-        self.days_off = days_off(holidays, weekend)
-        self._years = tuple(self.days_off.exceptions)
+        self.days_off = days_off(holidays, closed, weekend)
+        self._years = self.days_off.years
         # A program builds a constant at each use, and a string costs a fraction of the fuel of a set of dates.
         self._exceptions = "".join(f" {day.toordinal()} " for days in self.days_off.exceptions.values() for day in days)
 

@@ -29,9 +29,9 @@ def calendar_of(options: CalendarOptions, zone: tzinfo) -> ScheduleCalendar:
         raise WorkflowError(f"skip takes a list of dates, such as [date(2027, 12, 25)], not {abridged(repr(day))}")
     calendar.skipped_days.extend(sorted({(each - EPOCH.date()).days for each in days}))
     if (working := options.get("calendar")) is not None:
-        weekend, by_year = working.days_off
+        weekend, years, by_year = working.days_off
         exceptions = [(day - EPOCH.date()).days for year in by_year for day in by_year[year]]
-        calendar.working_days.CopyFrom(WorkingDays(weekend=weekend, exceptions=exceptions, years=by_year))
+        calendar.working_days.CopyFrom(WorkingDays(weekend=weekend, exceptions=exceptions, years=years))
     if (roll := options.get("roll")) is not None:
         if roll not in get_args(Roll):
             raise WorkflowError(f"roll is 'before', 'after' or 'never', not {abridged(repr(roll))}")

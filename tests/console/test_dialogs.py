@@ -218,7 +218,7 @@ def test_a_schedule_is_edited_and_shown_in_its_own_zone(browser, cluster, client
 
 
 def test_a_schedule_keeps_its_calendar_when_its_roll_is_edited(page, client):
-    office = Calendar("UTC", holidays={date(2090, 1, 31)})
+    office = Calendar("UTC", holidays={2090: [date(2090, 1, 31)]})
     monthly = report.every("0 12 L * *", id="monthly", start=date(2090, 1, 1), calendar=office, roll="before")
     schedule = client.start(monthly, SCHEDULED_TIME, "s3cret", "north")
     page.goto("/#/schedules/monthly")

@@ -22,7 +22,7 @@ from tests.workflows.scheduled_bills import bill, times
 NOW = datetime(2027, 12, 22, 12, tzinfo=UTC)
 EVE = date(2027, 12, 31)
 """A Friday."""
-office = Calendar("Europe/Berlin", holidays={date(2027, 12, 24), EVE, date(2028, 1, 3)})
+office = Calendar("Europe/Berlin", holidays={2027: [date(2027, 12, 24), EVE], 2028: [date(2028, 1, 3)]})
 
 
 def begin(when, **options):
@@ -99,7 +99,7 @@ def test_an_outage_is_caught_up_with_each_rolled_time_once():
 
 
 def test_a_time_beyond_the_calendars_years_fails_visibly_and_can_be_backfilled():
-    cluster, schedule = begin("0 6 L * *", calendar=Calendar("Europe/Berlin", holidays={EVE}), roll="after")
+    cluster, schedule = begin("0 6 L * *", calendar=Calendar("Europe/Berlin", holidays={2027: [EVE]}), roll="after")
     cluster.skip(14 * DAY)
     (firing,) = schedule.status.recent
     assert (firing.outcome, firing.run_status) == ("failed_to_start", "ERROR")

@@ -234,11 +234,47 @@ def test_the_later_reading_of_a_skipped_or_repeated_time_counts():
     ],
 )
 def test_what_a_calendar_cannot_know_raises(start, days, at, message):
-    count = counting(Calendar(BERLIN, holidays={date(2027, 12, 25), date(2029, 1, 1)}))
+    count = counting(Calendar(BERLIN, holidays={2027: [date(2027, 12, 25)], 2029: []}, closed=[date(2028, 1, 3)]))
     with pytest.raises(ValueError, match=message):
         count([start], days, at)
     with pytest.raises(RunFailed, match=f"ValueError.*{message}"):
         assert Cluster(count).start(count, [start], days, at).result
+
+
+def with_day(country, day):
+    country.append(day)
+    return country
+
+
+def test_a_day_off_can_be_added_on_a_working_saturday():
+    saturday = date(2026, 8, 8)
+
+    def hungary():
+        return holidays.HU(years=2026, expand=False)
+
+    assert Calendar("UTC", holidays=hungary()).is_working_day(saturday)
+    assert not Calendar("UTC", holidays=with_day(hungary(), saturday)).is_working_day(saturday)
+    assert not Calendar("UTC", holidays=hungary(), closed=[saturday]).is_working_day(saturday)
+
+
+@pytest.mark.slow
+def test_days_that_were_added_to_a_sum_or_removed_from_it_count():
+    eve, labour_day = date(2027, 12, 24), date(2028, 5, 1)
+    both = holidays.DE() + holidays.AT() + with_day(holidays.HolidayBase(), eve)
+    both.pop(labour_day)
+    calendar = Calendar("UTC", holidays=both)
+    assert [calendar.is_working_day(day) for day in (eve, labour_day, date(2029, 5, 1))] == [False, True, False]
+
+
+def test_a_year_in_which_the_package_has_no_holiday_is_known():
+    calendar = Calendar("Europe/Kyiv", holidays=holidays.UA(years=2027, expand=False))
+    assert calendar.after(days=1, start=date(2027, 1, 11)).date() == date(2027, 1, 12)
+
+
+def test_closed_days_alone_leave_every_year_known():
+    count = counting(Calendar(BERLIN, closed=[date(2027, 3, 26), date(2027, 3, 29)]))
+    given = [THURSDAY, THURSDAY.replace(year=2030)], 1, None
+    assert Cluster(count).start(count, *given).result == [TUESDAY.isoformat(), "2030-03-26T10:00:00+01:00"]
 
 
 def test_a_naive_start_raises():
@@ -253,9 +289,10 @@ def test_a_naive_start_raises():
         (holidays.DE(years=2027), 2050),
         (holidays.DE(years=2027, expand=False), 2027),
         (holidays.IN(), 2035),
+        (with_day(holidays.DE(years=2027, expand=False), date(2028, 1, 3)), 2027),
         (holidays.DE() + holidays.LK(), holidays.LK().end_year),
     ],
-    ids=["filled", "fixed", "warning", "sum"],
+    ids=["filled", "fixed", "warning", "closure", "sum"],
 )
 def test_a_calendar_ends_where_the_package_does(country, last):
     calendar = Calendar("UTC", holidays=country)
@@ -283,9 +320,16 @@ def test_the_weekend_is_the_countrys_unless_it_is_given():
     ("options", "message"),
     [
         ({"timezone": "Berlin"}, "no time zone 'Berlin'"),
-        ({"holidays": set()}, "no dates"),
-        ({"holidays": ["2027-12-25"]}, "takes dates"),
-        ({"holidays": [THURSDAY]}, "takes dates"),
+        ({"holidays": {}}, "dates by year"),
+        ({"holidays": [*holidays.DE(), date(2027, 12, 24)]}, "plain list.*closed="),
+        ({"holidays": dict(holidays.DE(years=2027))}, "plain list"),
+        ({"holidays": holidays.HolidayBase()}, "plain list"),
+        ({"holidays": holidays.DE(years=1999, expand=False)}, "knows none of the years"),
+        ({"holidays": {2027: ["2027-12-25"]}}, "takes dates"),
+        ({"holidays": {2027: [THURSDAY]}}, "takes dates"),
+        ({"holidays": {2027: [date(2028, 1, 3)]}}, "has 2028-01-03. List it under its own year"),
+        ({"holidays": {2027: holidays.DE()}}, "lists no dates"),
+        ({"closed": date(2027, 12, 24)}, "closed takes dates in a list"),
         ({"holidays": holidays.DE() + holidays.IL()}, "weekends differ"),
         ({"weekend": range(7)}, "up to six"),
         ({"weekend": ["SAT"]}, "up to six"),
@@ -315,7 +359,7 @@ def test_code_stays_unchanged_whichever_year_the_program_has_asked_for():
 
 
 def sleeping(*days):
-    company = Calendar(BERLIN, holidays={date(2027, 1, 1), *days})
+    company = Calendar(BERLIN, holidays={2027: [date(2027, 1, 1)], 2028: []}, closed=days)
 
     @workflow(name="flow")
     def flow() -> list[datetime]:

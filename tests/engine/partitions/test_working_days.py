@@ -15,7 +15,7 @@ from tests.engine.partitions.splitting import Splitting
 
 pytestmark = pytest.mark.slow
 
-office = Calendar("Europe/Berlin", holidays={date(1970, 1, 5), date(1970, 1, 7)})
+office = Calendar("Europe/Berlin", holidays={1970: [date(1970, 1, 5), date(1970, 1, 7)]})
 
 
 @workflow(name="wf")

@@ -75,7 +75,7 @@ async def test_a_daily_report_is_paused_resumed_triggered_and_backfilled(cluster
             await schedule.pause()
 
 
-office = Calendar("Europe/Berlin", holidays={date(2024, 12, 31), date(2025, 1, 1)})
+office = Calendar("Europe/Berlin", holidays={2024: [date(2024, 12, 31)], 2025: [date(2025, 1, 1)]})
 
 
 @workflow(name="scheduled-payment")

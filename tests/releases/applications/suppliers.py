@@ -13,6 +13,8 @@ from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from holidays import HolidayBase
+
 from konik.api.pb.webhooks_pb2 import ListWebhooksRequest, WebhookDelivery, WebhookDeliveryList, WebhookList
 from konik.sdk import (
     SCHEDULED_TIME,
@@ -36,7 +38,17 @@ from konik.sdk import (
 from tests.releases.api import SECONDS_MAX, Api
 from tests.releases.applications.support import TENANT, WEBHOOK_SECRET, assert_equal, until
 
-OFFICE = Calendar("Europe/Berlin", holidays=[date(2024, 12, 25), date(2025, 1, 1), date(2025, 1, 31)])
+
+class Holidays(HolidayBase):
+    """0.8.0 takes no dates by year, and later releases take no plain list."""
+
+    start_year = 2024
+    end_year = 2025
+
+
+HOLIDAYS = Holidays()
+HOLIDAYS.append([date(2024, 12, 25), date(2025, 1, 1), date(2025, 1, 31)])
+OFFICE = Calendar("Europe/Berlin", holidays=HOLIDAYS)
 GOOD = {"start": 1, "end": 4}
 BAD = {"start": 4, "end": 1}
 
