@@ -1,7 +1,8 @@
 """Refuses a cron expression that is written for another scheduler, or that cannot mean what it seems to.
 
 Schedulers disagree on the number of each weekday, and on whether a sixth field is the second or the year. Accepting
-their spellings would take a guess, so a refusal gives Konik's spelling instead.
+their spellings would take a guess, so a refusal gives Konik's spelling instead. Two spellings have only one
+meaning, and are translated: a range past the end of its field, and `L5` for the last Friday.
 """
 
 import re
@@ -25,6 +26,9 @@ _WRAPPED: Final = re.compile(r"CRON\((.*)\)")
 _LONG_NAME: Final = re.compile(r"\b([A-Z]{3})(?:[A-Z]*[A-KM-Z]|IL)\b")
 """A full name, such as MONDAY or APRIL. Any other final L means the last such weekday."""
 _RANGE: Final = re.compile(r"(\w+)-(\w+)(?:/([1-9]\d{0,2}))?")
+_PLAIN_RANGE: Final = re.compile(r"(\d{1,2}|[A-Z]{3})-(\d{1,2}|[A-Z]{3})")
+_LAST_WEEKDAY: Final = re.compile(r"L([0-7])")
+"""Only croniter writes it, and its Sunday is 0 or 7."""
 _STEPPED: Final = re.compile(r".+/(\d{1,20})")
 _NUMBERED_PLACE: Final = re.compile(r"(?<![^,])[0-7][L#]")
 _WEEKDAY_NUMBER: Final = re.compile(r"(?<![/#\d])[0-7](?!\d)")
@@ -37,6 +41,27 @@ def check(expression: str) -> None:
         return
     if (advice := _advice(expression.upper().split())) is not None:
         raise invalid(f"the cron expression {expression!r} {advice}")
+
+
+def translated(expression: str) -> str:
+    """Returns the expression in Konik's spelling if that takes no guess, and otherwise as it is."""
+    if len(expression) > _CHARACTERS_MAX or not expression.isascii():
+        return expression
+    texts = expression.upper().split()
+    if len(texts) != len(FIELDS):
+        return expression
+    fields = [
+        ",".join(_translated_term(field, cycle, term) for term in text.split(","))
+        for field, cycle, text in zip(FIELDS, _CYCLES, texts, strict=True)
+    ]
+    is_usable = fields != texts and _advice(fields) is None and _is_valid(" ".join(fields))
+    return " ".join(fields) if is_usable else expression
+
+
+def _translated_term(field: CronField, cycle: int, term: str) -> str:
+    if field is FIELDS[_WEEKDAY] and (last := _LAST_WEEKDAY.fullmatch(term)):
+        return f"{_named(last[1], sunday=0)}L"
+    return _respelt_term(field, cycle, term) if _PLAIN_RANGE.fullmatch(term) else term
 
 
 def _advice(texts: list[str]) -> str | None:

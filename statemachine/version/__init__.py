@@ -645,6 +645,8 @@ LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
 LATE_TIMERS: Final = Change(9)
 """In this language version, a run that a late timer wakes continues at the entry's time, and not at the timer's."""
+WRAPPED_RANGES: Final = Change(9)
+"""The cron expression of a schedule with options can have a range such as `NOV-FEB`, and `L5` for the last Friday."""
 PROPORTIONAL_FUEL: Final = Change(9)
 """In this language version, `+=` and `find` on a long string, algebra with a large set, and more sorts cost less."""
 UNOPENED_ROWS: Final = Change(9)

@@ -198,7 +198,9 @@ def _inherit(context: Context, definition: ScheduledWfRun, before: ScheduledWfRu
         # Programs put their schedules again at every start. That must not change when they fire.
         definition.equivalent_cron_expression = before.equivalent_cron_expression
     elif version.LITTLEHORSE_DIALECTS.is_active(context.txn):
-        definition.equivalent_cron_expression = cron.debian_equivalent(definition.cron_expression) or ""
+        expression = _translated(context, definition)
+        equivalent = cron.debian_equivalent(expression) or expression
+        definition.equivalent_cron_expression = "" if equivalent == definition.cron_expression else equivalent
     if before is None:
         set_timestamp(definition.created_at, context.now_ms)
     elif not definition.HasField("options"):
@@ -211,12 +213,19 @@ def _inherit(context: Context, definition: ScheduledWfRun, before: ScheduledWfRu
             zone.CopyFrom(zones.later(before.options.time_zone, zone))
 
 
+def _translated(context: Context, definition: ScheduledWfRun) -> str:
+    """A schedule without options is LittleHorse's, and takes only its spellings."""
+    if not version.WRAPPED_RANGES.is_active(context.txn) or not definition.HasField("options"):
+        return definition.cron_expression
+    return dialects.translated(definition.cron_expression)
+
+
 def _choose_rules(context: Context, definition: ScheduledWfRun, before: ScheduledWfRun | None) -> None:
     """Applies the current rules to the parts that are new. The others keep the meaning with which they were stored."""
     stored = before or ScheduledWfRun()
     calendar, stored_calendar = definition.options.calendar, stored.options.calendar
     if cron.normal_form(definition.cron_expression) != cron.normal_form(stored.cron_expression):
-        dialects.check(definition.cron_expression)
+        dialects.check(_translated(context, definition))
     is_same_interval = definition.interval_seconds == stored.interval_seconds
     # A program may compute its start from the clock, so only another one in the future is an edit.
     is_same_start = calendar.start_ms == stored_calendar.start_ms or calendar.start_ms <= context.now_ms
