@@ -270,6 +270,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
 
         In place of a cron expression, it takes an interval of whole seconds: `buy.every(timedelta(seconds=30))`. The
         times count from `start`, or else from 1970, on the clock of `timezone`. An hourly one thus fires on the hour.
+        Without `timezone`, a new schedule takes the `ZoneInfo` of its `start`, or else UTC.
 
         Starting it again updates the schedule with that `id`. One schedule of a workflow can go without an id, until
         its times or arguments change. `overlap` says what happens to a time at which an earlier run has not finished:

@@ -52,7 +52,7 @@ from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.resources.schedules import (
     Repeated,
-    put_schedule,
+    put_repeated,
     require_workflow_of,
     schedule_request,
 )
@@ -292,7 +292,7 @@ class Cluster:
         require_workflow(started := standalone.startable(workflow))
         if isinstance(started, Repeated):
             request = schedule_request(self._client, started, *args, **kwargs)
-            created = self._do(put_schedule(self._client, request, started.workflow))
+            created = self._do(put_repeated(self._client, request, started))
             return self._schedule(started.workflow, created.wf_spec_id.name, created.id.id)
         run = self._do(start_one(self._client, started, *args, **kwargs))
         return self._handle(started.workflow if isinstance(started, WithOptions) else started, id_of(run))

@@ -4,6 +4,7 @@ from collections.abc import Container, Iterable
 from copy import deepcopy
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from typing import Any, Final, get_args
+from zoneinfo import ZoneInfo
 
 from konik.api.pb.schedules_pb2 import ScheduleCalendar, WorkingDays
 from konik.sdk.errors import WorkflowError, abridged
@@ -43,12 +44,19 @@ def zone_of(timezone: object, options: CalendarOptions) -> str:
     """Returns the official name of a schedule's zone. Raises WorkflowError."""
     calendar: object = options.get("calendar")
     if calendar is None:
-        return time_zones.official_name("UTC" if timezone is None else str(timezone))
+        return time_zones.official_name((zone_of_start(options) or "UTC") if timezone is None else str(timezone))
     if not isinstance(calendar, Calendar):
         raise WorkflowError(f"calendar takes a Calendar, not {abridged(repr(calendar))}. Pass dates as skip=")
     if timezone is not None and time_zones.official_name(str(timezone)) != calendar.timezone:
         raise WorkflowError(f"the schedule's calendar is for {calendar.timezone}, not {timezone}. Leave out timezone=")
     return time_zones.official_name(calendar.timezone)
+
+
+def zone_of_start(options: CalendarOptions) -> str | None:
+    """Returns the name of the start's `ZoneInfo`. A fixed offset names no zone."""
+    start = options.get("start")
+    zone = start.tzinfo if isinstance(start, datetime) else None
+    return zone.key if isinstance(zone, ZoneInfo) and zone.key in time_zones.names() else None
 
 
 def listed_days(days: Iterable[date] | date) -> tuple[date, ...]:

@@ -101,12 +101,16 @@ def _is_like(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
 
 def has_same_times(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
     """Compares the parts of the times that a derived id depends on."""
+    return has_same_series(stored, request) and stored.options.time_zone.name == request.options.time_zone.name
+
+
+def has_same_series(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
+    """Like `has_same_times`, in any zone."""
     # Case and spacing do not change the meaning of a cron expression.
     return (
         stored.cron_expression.upper().split() == request.cron_expression.upper().split()
         and stored.interval_seconds == request.interval_seconds
         and stored.options.calendar.phase_seconds == request.options.calendar.phase_seconds
-        and stored.options.time_zone.name == request.options.time_zone.name
     )
 
 

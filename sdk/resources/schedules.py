@@ -29,7 +29,7 @@ from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_dialects, schedule_ids, schedule_rivals, time_zones
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
-from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, listed_days, zone_of
+from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, listed_days, zone_of, zone_of_start
 from konik.sdk.resources.searches import every_page
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
@@ -218,6 +218,12 @@ class Timing:
         zone = time_zones.load(zone_of(self.timezone, self.calendar)) if self.calendar else UTC
         return calendar_of(self.calendar, zone)
 
+    @property
+    def has_zone_of_start(self) -> bool:
+        """Whether only the start names a zone."""
+        is_named = self.timezone is not None or self.calendar.get("calendar") is not None
+        return not is_named and zone_of_start(self.calendar) is not None
+
     def request(self, run: RunWfRequest, id: str | None, time_input: str = "") -> ScheduleWfRequest:
         """Returns the request for a schedule of that run. `time_input` names the input for the scheduled time."""
         if id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
@@ -282,7 +288,7 @@ async def start_schedule[**P, T](
     """Like `Repeated.start`, but takes an argument of the runs that is named `client`."""
     request = await _in_thread(schedule_request, client, repeated, *args, **kwargs)
     await require_konik(client, f"the schedule of {request.wf_spec_name}")
-    return Schedule(client, await put_schedule(client, request, repeated.workflow), repeated.workflow)
+    return Schedule(client, await put_repeated(client, request, repeated), repeated.workflow)
 
 
 def schedule_request[**P](
@@ -299,6 +305,30 @@ def schedule_owner(client: ApiClient, id: str | None) -> Owner:
     if id is None:
         raise WorkflowError(_NEEDS_ID)
     return Owner(owners.tenant_of(client), "schedules", (id,))
+
+
+async def put_repeated(client: ApiClient, request: ScheduleWfRequest, repeated: Repeated[..., Any]) -> ScheduledWfRun:
+    """Like `put_schedule`. Only a new schedule takes the zone of its start, because a stored one's times would move."""
+    timing = repeated._timing  # pyright: ignore[reportPrivateUsage]
+    zone = await _stored_zone(client, request) if timing.has_zone_of_start else None
+    if zone is not None:
+        request.options.ClearField("time_zone")
+        if zone != "UTC":
+            request.options.time_zone.CopyFrom(time_zones.rules(zone))
+        request.options.calendar.CopyFrom(calendar_of(timing.calendar, time_zones.load(zone)))
+    return await put_schedule(client, request, repeated.workflow)
+
+
+async def _stored_zone(client: ApiClient, request: ScheduleWfRequest) -> str | None:
+    """Returns the zone of the schedule that the request updates, or None if it finds none."""
+    stored = list[ScheduledWfRun]()
+    with suppress(NotFound, PermissionDenied):
+        if request.HasField("id"):
+            stored.append(await client.call("GetScheduledWfRun", ScheduledWfRunId(id=request.id), ScheduledWfRun))
+        else:
+            derived = filter(schedule_ids.is_derived, await list_schedules(client, request.wf_spec_name))
+            stored += (schedule for schedule in derived if schedule_ids.has_same_series(schedule, request))
+    return (stored[0].options.time_zone.name or "UTC") if stored else None
 
 
 async def put_schedule(client: ApiClient, request: ScheduleWfRequest, workflow: TypedWorkflow | None) -> ScheduledWfRun:

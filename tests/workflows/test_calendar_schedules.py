@@ -1,6 +1,7 @@
 """Schedules with a start, an end, a phase, a jitter and skipped dates."""
 
 from datetime import UTC, date, datetime, timedelta
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -32,6 +33,11 @@ def begin(when, **options):
         ("0 6 31W * *", "03-31 05-31 07-30 08-31 10-29"),
         ("0 6 * * MON#1", "04-05 05-03 06-07 07-05 08-02"),
         ("0 6 * * FRIL", "04-30 05-28 06-25 07-30 08-27"),
+        ("0 6 * * L5", "04-30 05-28 06-25 07-30 08-27"),
+        ("0 6 * * FRI-MON", "03-27 03-28 03-29 04-02 04-03"),
+        ("0 6 * * 6-1", "03-27 03-28 03-29 04-03 04-04"),
+        ("0 6 30-2 * *", "03-30 03-31 04-01 04-02 04-30"),
+        ("0 6 1,15 oct-apr *", "04-01 04-15 10-01 10-15 11-01"),
         (" @Monthly ", "04-01 05-01 06-01 07-01 08-01"),
     ],
 )
@@ -157,10 +163,9 @@ def test_jitter_ends_before_a_skipped_date_and_the_end(bound):
         ("@reboot", "start a run"),
         ("at(2027-11-20T13:00:00)", "`delay`"),
         ("@every_minute", "is an interval"),
-        ("0 22-2 * * *", "'0 22-23,0-2 * * *'"),
+        ("0 22-2 ? * *", "'0 22-23,0-2 * * *'"),
         ("0 22-4/2 * * *", "'0 22,0,2,4 * * *'"),
-        ("0 0 1 nov-feb *", "'0 0 1 NOV,DEC,JAN,FEB *'"),
-        ("0 0 * * FRI-MON", "'0 0 * * FRI,SAT,SUN,MON'"),
+        ("0 0 1 november-february *", "'0 0 1 NOV,DEC,JAN,FEB *'"),
         ("/5 * * April,July Monday-Friday", "'*/5 * * APR,JUL MON-FRI'"),
         ("0 8 8-14 * 1", "'0 8 * * MON#2'"),
         ("*/10 * * * * *", "For seconds, use an interval"),
@@ -217,3 +222,33 @@ def test_a_calendar_that_lists_no_dates_is_refused():
     assert date(2027, 12, 25) in calendar
     for days in (calendar, {}, []):
         assert cluster.start(daily.every("0 8 * * *", id="daily", skip=days)).status.skip == tuple(days)
+
+
+def test_version_8_refuses_a_range_past_the_end_of_its_field():
+    cluster = Cluster(bill, now=NOW)
+    activate(cluster, 8)
+    with pytest.raises(InvalidArgument, match="NOV,DEC,JAN,FEB"):
+        cluster.start(bill.every("0 6 1 NOV-FEB *"), SCHEDULED_TIME)
+
+
+NINE_IN_BERLIN = datetime(2027, 3, 27, 9, tzinfo=ZoneInfo("Europe/Berlin"))
+"""The clocks change in the night after it."""
+
+
+@pytest.mark.parametrize("when", [DAY, "0 9 * * *"])
+def test_a_new_schedule_takes_the_zone_of_its_start(when):
+    _, schedule = begin(when, start=NINE_IN_BERLIN)
+    assert schedule.status.timezone == "Europe/Berlin"
+    assert schedule.status.next_times == tuple(NINE_IN_BERLIN + days * DAY for days in range(5))
+    assert begin(when, start=NINE_IN_BERLIN, timezone="UTC")[1].status.timezone == "UTC"
+    assert begin(when, start=NINE_IN_BERLIN.astimezone(UTC))[1].status.timezone == "UTC"
+
+
+@pytest.mark.parametrize("id", [None, "daily"])
+@pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin", "Asia/Tokyo"])
+def test_a_stored_schedule_keeps_its_zone(id, zone):
+    options = {"id": id, "start": NINE_IN_BERLIN, "end": date(2027, 12, 31)}
+    cluster, schedule = begin("0 9 * * *", timezone=zone, **options)
+    before = schedule.status
+    again = cluster.start(bill.every("0 9 * * *", **options), SCHEDULED_TIME)
+    assert again.status == before and len(cluster.schedules()) == 1
