@@ -1,7 +1,7 @@
 """Records a run's inputs and history, so that a test can replay it against another version of the workflow."""
 
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -34,8 +34,9 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
+from konik.api.pb.wf_spec_pb2 import Node, ThreadVarDef, WfSpec
 from konik.api.programs import tree, walker
+from konik.api.programs.notes import BLANK, INPUT_VALIDATIONS, Notes
 from konik.api.programs.serialization import parse_block
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.searches import every_page
@@ -140,10 +141,11 @@ async def record(client: ApiClient, id: WfRunId) -> Recording:
     run = await client.get_wf_run(id)
     spec = await client.call("GetWfSpec", run.wf_spec_id, WfSpec)
     children = await every_page(client, "SearchWfRun", SearchWfRunRequest(parent_wf_run_id=id), WfRunIdList)
+    variables, changed = await given_variables(client, spec, id)
     return Recording(
         run,
-        await assigned_variables(client, id),
-        sorted(changed_variables(spec)),
+        variables,
+        sorted(changed),
         await every_page(client, "ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList),
         await every_page(client, "ListTaskRuns", ListTaskRunsRequest(wf_run_id=id), TaskRunList),
         await every_page(client, "ListExternalEvents", ListExternalEventsRequest(wf_run_id=id), ExternalEventList),
@@ -152,25 +154,64 @@ async def record(client: ApiClient, id: WfRunId) -> Recording:
     )
 
 
-async def assigned_variables(client: ApiClient, id: WfRunId) -> list[Variable]:
-    """The variables of thread 0. An input that is not among the `changed_variables` has the value that it was given."""
+async def given_variables(client: ApiClient, spec: WfSpec, id: WfRunId) -> tuple[list[Variable], set[str]]:
+    """Returns the variables of thread 0, and the names of those that may no longer have the value that they were given.
+
+    An input that a validation step has replaced is read from that step, so that its class does not change it twice.
+    """
     request = ListVariablesRequest(wf_run_id=id, as_assigned=True)
     found: list[Variable] = await every_page(client, "ListVariables", request, VariableList)
-    return [each for each in found if each.id.thread_run_number == 0]
+    variables = {each.id.name: each for each in found if each.id.thread_run_number == 0}
+    validated = _validated_inputs(spec)
+    changed = changed_variables(spec, apart_from=validated.values())
+    # A value with a claim has skipped its step, or an operator has set it since.
+    unclaimed = {
+        node: name for node, name in validated.items() if name in variables and not variables[name].value.claim
+    }
+    if unclaimed:
+        steps = await every_page(client, "ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList)
+        calls = {step.node_name: step.task.task_run_id for step in steps if step.task.HasField("task_run_id")}
+        for node, name in unclaimed.items():
+            if node in calls and not variables[name].masked:
+                call = await client.call("GetTaskRun", calls[node], TaskRun)
+                variables[name].value.CopyFrom(call.input_variables[0].value)
+            elif node in calls or dropped_steps(steps):
+                changed.add(name)
+    return list(variables.values()), changed
 
 
-def changed_variables(spec: WfSpec) -> set[str]:
-    """The variables whose stored values the workflow can overwrite."""
+def _validated_inputs(spec: WfSpec) -> dict[str, str]:
+    """Returns the input of each validation step, by the step's name. The code after the step begins by assigning it."""
+    tasks = Notes.of(json.loads(spec.module or "{}")).values.get(INPUT_VALIDATIONS, BLANK).parts
+    thread = spec.thread_specs[spec.entrypoint_thread_name]
+    variables = {each.var_def.name for each in thread.variable_defs}
+    inputs: dict[str, str] = {}
+    for name, node in thread.nodes.items():
+        if node.task.task_def_id.name in tasks:
+            following = thread.nodes[node.outgoing_edges[0].sink_node_name]
+            assigned = [each for each in _assigned_by(following) if each in variables and not each.startswith("%")]
+            inputs |= {name: assigned[0]} if assigned else {}
+    return inputs
+
+
+def changed_variables(spec: WfSpec, apart_from: Iterable[str] = ()) -> set[str]:
+    """The variables whose stored values the workflow can overwrite.
+
+    One assignment to each variable in `apart_from` does not count.
+    """
     nodes = [node for thread in spec.thread_specs.values() for node in thread.nodes.values()]
     if not spec.module:
         edges = (edge for node in nodes for edge in node.outgoing_edges)
         return {mutation.lhs_name for edge in edges for mutation in edge.variable_mutations}
     variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
     indexed = {each.var_def.name for each in variables if _is_indexed_collection(each)}
-    # Only the programs of NOP nodes assign. The engine may evaluate the arguments of a step more than once.
-    programs = [parse_block(node.nop.program) for node in nodes]
-    rebound = {name for each in walker.walk(programs) for name in _rebound(each)}
-    return indexed | rebound & {each.var_def.name for each in variables}
+    rebound = Counter(name for node in nodes for name in _assigned_by(node)) - Counter(apart_from)
+    return indexed | rebound.keys() & {each.var_def.name for each in variables}
+
+
+def _assigned_by(node: Node) -> list[str]:
+    """Only the programs of NOP nodes assign. The engine may evaluate the arguments of a step more than once."""
+    return [name for each in walker.walk(parse_block(node.nop.program)) for name in _rebound(each)]
 
 
 def _is_indexed_collection(variable: ThreadVarDef) -> bool:

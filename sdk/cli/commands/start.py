@@ -31,7 +31,7 @@ from konik.sdk.cli.output import printable
 from konik.sdk.cli.parameters import parameters_of
 from konik.sdk.cli.spec_names import current_spec
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.recordings import assigned_variables, changed_variables
+from konik.sdk.client.recordings import given_variables
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
@@ -257,8 +257,8 @@ def rerun(
         if spec.HasField("parent_wf_spec"):
             request.parent_wf_run_id.CopyFrom(earlier.id.parent_wf_run_id)
         asked = {*_inputs(spec), TASK_OPTIONS}
-        changed = changed_variables(spec)
-        for each in await assigned_variables(client, earlier.id):
+        variables, changed = await given_variables(client, spec, earlier.id)
+        for each in variables:
             name = each.id.name
             if name in asked and name not in request.variables and earlier.passed_inputs.get(name, True):
                 if each.masked and each.value.json_obj and name not in changed:

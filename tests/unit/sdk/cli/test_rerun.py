@@ -8,6 +8,7 @@ import pytest
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.sdk import Masked, Workflow, reveal, stage, started_by, task, task_context, workflow
+from konik.sdk.ids import wf_run_id_text
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 
@@ -108,3 +109,44 @@ def test_anybody_reruns_the_run_of_a_schedule(monkeypatch):
     cluster.engine.call("ScheduleWf", ScheduleWfRequest(wf_spec_name="approve", cron_expression="0 0 * * *"))
     cluster.skip(timedelta(days=1))
     assert konik("rerun", cluster.runs(approve)[0].id.id).stdout
+
+
+@dataclass
+class Paid:
+    id: str
+
+    def __post_init__(self):
+        self.id = f"R-{self.id}"
+
+
+@workflow
+def book(paid: Paid, earlier: Paid | None = None) -> str:
+    return paid.id
+
+
+@workflow
+def rebook(paid: Paid) -> str:
+    paid = Paid(paid.id)
+    return paid.id
+
+
+@pytest.mark.parametrize("sender", ["sdk", "command line", "parent"])
+def test_an_input_with_a_validation_step_is_repeated_as_it_was_given(monkeypatch, sender):
+    @workflow
+    def parent(id: str) -> str:
+        return book(Paid(id))
+
+    cluster = connect(monkeypatch, Cluster(book, parent))
+    if sender == "sdk":
+        cluster.start(book, Paid("x"))
+    elif sender == "parent":
+        cluster.start(parent, "x")
+    else:
+        konik("start", "book", 'paid={"id": "x"}', "--wait")
+    (first,) = cluster.runs(book)
+    assert konik("rerun", wf_run_id_text(first.id), "--wait").stdout.splitlines()[-1] == first.result == "R-x"
+
+
+def test_a_validated_input_that_the_code_assigns_must_be_given(monkeypatch):
+    connect(monkeypatch, Cluster(rebook)).start(rebook.options(id="first"), Paid("x"))
+    assert "paid may have changed" in konik("rerun", "first", code=2).stderr
