@@ -42,6 +42,7 @@ class Version(NamedTuple):
 
 class Verdict(NamedTuple):
     tasks: list[TaskChange]
+    """The changes of the tasks that users have written."""
     refusals: list[str]
     """Those that can be forced, including the tasks'."""
 
@@ -72,7 +73,8 @@ async def check(
     for each in new:
         found += await _stranded_schedules(client, each)
     restarting = [each for each in destinations(versions) if each.id.name not in switched]
-    return Verdict(tasks, found + await crossings.refusals(client, restarting, accept))
+    shown = [each for each in tasks if not each.is_hidden]
+    return Verdict(shown, found + await crossings.refusals(client, restarting, accept))
 
 
 async def require_sound_limits(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> None:

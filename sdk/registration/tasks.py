@@ -22,7 +22,7 @@ from konik.sdk import source_files
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.validation import Arrival, AutomaticValidation
+from konik.sdk.language.validation import Arrival, AutomaticValidation, Validation
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
@@ -63,8 +63,10 @@ class TaskChange:
     """Whether the cluster has the signature already, as after the start of a new worker."""
     is_stub: bool = False
     """Whether it only declares a task that another program has registered with other types."""
+    is_hidden: bool = False
+    """Whether the compiler has added the task. Users do not know its name, so nothing reports it."""
     validated_workflow: str = ""
-    """For a task that the compiler has added, the workflow whose values it validates."""
+    """For such a task, the workflows that still need its earlier signature."""
     is_harmless: bool = False
     """Whether no live run will call the earlier signature of such a task."""
 
@@ -82,9 +84,10 @@ class TaskChange:
                 "A Java or Go worker serves only the first signature, so give a changed task another name there and "
                 f"in the declaration: @task(name='{self.name}-2')"
             )
-        if self.validated_workflow:
+        if self.is_hidden:
+            runs = f"live runs of {self.validated_workflow}" if self.validated_workflow else "live runs may"
             return (
-                f"live runs of {self.validated_workflow} still need the earlier class to validate what they get: "
+                f"{runs} still need the earlier class to validate what they get: "
                 f"{reasons}. Give a new field a default, or keep an old worker for them and force the change"
             )
         return f"the task {self.name} has changed incompatibly: {reasons}. {WAY_OUT.format(name=self.name)}"
@@ -123,7 +126,8 @@ async def register_task(
             await client.put_task_def(task.definition())
             return 0
         change = await _change(client, task, signature, stored, replaced)
-        if change.problems and not force and for_jobs and await has_only_jobs(client, task):
+        is_own_change = bool(change.problems) and not change.is_hidden
+        if is_own_change and not force and for_jobs and await has_only_jobs(client, task):
             log.warning(
                 "The task %s has changed incompatibly: %s. Jobs with the earlier signature wait for a worker that has "
                 "it. If these are two different tasks, give one another name: @task(name='…')",
@@ -297,12 +301,23 @@ async def _change(
             problems += await _misread_calls(client, task)
         before, after = (each.source(task.name) for each in comparable(latest, signature))
     texts = list(dict.fromkeys(each.text for each in problems))
-    if not texts or not isinstance(task, AutomaticValidation):
-        return TaskChange(task.name, before, after, texts)
-    is_harmless = task.arrival is Arrival.INPUT
+    change = TaskChange(task.name, before, after, texts, is_hidden=isinstance(task, Validation))
+    if not texts or not change.is_hidden:
+        return change
     with suppress(PermissionDenied):
-        is_harmless = is_harmless or not await live_runs(client, task.workflow)
-    return TaskChange(task.name, before, after, texts, validated_workflow=task.workflow, is_harmless=is_harmless)
+        dependents = await _dependent_workflows(client, task, replaced)
+        return replace(change, validated_workflow=", ".join(dependents), is_harmless=not dependents)
+    return change
+
+
+async def _dependent_workflows(client: ApiClient, task: Task[Any], replaced: Collection[str]) -> list[str]:
+    """Names the workflows whose runs may still call an earlier signature of a task that the compiler has added."""
+    if isinstance(task, AutomaticValidation) and task.arrival is Arrival.INPUT:
+        return []
+    callers = await every_page(client, "SearchWfSpec", SearchWfSpecRequest(task_def_name=task.name), WfSpecIdList)
+    names = sorted({id.name for id in callers if not id.name.startswith(TASK_PREFIX)})
+    is_shared = type(task) is Validation  # The task of `validate` serves every workflow that has the class.
+    return [name for name in names if (is_shared and name not in replaced) or await live_runs(client, name)]
 
 
 async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:

@@ -1,5 +1,6 @@
 """What happens to a run while its value waits for the worker that validates it."""
 
+import re
 from datetime import timedelta
 from functools import cache
 
@@ -326,3 +327,33 @@ def test_a_validated_class_can_get_a_required_field_unless_a_live_run_needs_the_
         cluster.deploy(new.by_form)
     cluster.terminate(run)
     cluster.deploy(new.by_form)
+
+
+ORDERS = """
+from enum import StrEnum
+from pydantic import BaseModel, Field
+from konik.sdk import sleep, validate, workflow
+
+class Status(StrEnum):
+    NEW = "new"
+
+class Order(BaseModel):
+    id: str = Field(pattern="^[a-z]+$")
+    status: Status
+
+@workflow
+def flow(order: Order, id: str) -> str:
+    sleep(60)
+    return validate(Order(id=id, status=order.status)).id
+"""
+
+
+@pytest.mark.parametrize(
+    "edit", [('"new"', '"new"\n    VOID = "void"'), ("status: Status", "status: Status\n    n: int")]
+)
+def test_a_deploy_reports_no_task_that_the_compiler_has_added(monkeypatch, tmp_path, edit):
+    connect(monkeypatch, Cluster(module_of(ORDERS).flow))
+    source = ORDERS.replace(*edit).replace("status=order.status", "status=order.status, n=1")
+    (path := tmp_path / f"orders_{len(source)}.py").write_text(source)
+    report = konik("deploy", str(path), "--dry-run")
+    assert "flow" in report.stdout and not re.search("validate-|build-|incompatibly|may fail", report.stdout)
