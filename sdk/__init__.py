@@ -131,6 +131,7 @@ lazy from konik.sdk.model import TaskStatus as TaskStatus
 lazy from konik.sdk.model import VariableType as VariableType
 lazy from konik.sdk.model import WaitForThreadsStrategy as WaitForThreadsStrategy
 lazy from konik.sdk.model import WfRunId as WfRunId
+lazy from konik.sdk.resources.erasures import KeptKey as KeptKey
 lazy from konik.sdk.resources.jobs import BulkJob as BulkJob
 lazy from konik.sdk.resources.limits import LimitKeyStatus as LimitKeyStatus
 lazy from konik.sdk.resources.limits import LimitStatus as LimitStatus

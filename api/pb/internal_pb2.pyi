@@ -803,6 +803,16 @@ class ErasedWait(_message.Message):
     wf_run_id: _ids_pb2.WfRunId
     def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
+class FailedDelivery(_message.Message):
+    __slots__ = ("id", "delivery", "received_ms")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    RECEIVED_MS_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.CorrelatedEventId
+    delivery: _ids_pb2.WfRunId
+    received_ms: int
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., received_ms: _Optional[int] = ...) -> None: ...
+
 class AbandonedLock(_message.Message):
     __slots__ = ("limit", "wf_run_id")
     LIMIT_FIELD_NUMBER: _ClassVar[int]

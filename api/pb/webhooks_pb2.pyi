@@ -125,16 +125,18 @@ class DeleteWebhookRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., event: _Optional[str] = ...) -> None: ...
 
 class ListWebhooksRequest(_message.Message):
-    __slots__ = ("bookmark", "limit", "name", "with_selections")
+    __slots__ = ("bookmark", "limit", "name", "with_selections", "failed_at")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     WITH_SELECTIONS_FIELD_NUMBER: _ClassVar[int]
+    FAILED_AT_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     limit: int
     name: str
     with_selections: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., name: _Optional[str] = ..., with_selections: _Optional[bool] = ...) -> None: ...
+    failed_at: _ids_pb2.CorrelatedEventId
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., name: _Optional[str] = ..., with_selections: _Optional[bool] = ..., failed_at: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ...) -> None: ...
 
 class WebhookList(_message.Message):
     __slots__ = ("results", "bookmark")

@@ -1604,6 +1604,7 @@ export interface ListWebhooksRequest {
   limit?: number;
   name?: string;
   withSelections?: boolean;
+  failedAt?: CorrelatedEventId;
 }
 
 export interface ListWfMetricsRequest {

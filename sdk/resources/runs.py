@@ -16,13 +16,12 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.runs_pb2 import (
     AbortWfRunRequest,
-    EraseWfRunRequest,
     FailWfRunRequest,
     RetryCompensationsRequest,
     TerminateWfRunRequest,
 )
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.wf_run_pb2 import Erasure, WfRun
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.arguments import NO_CONTENT, content_for
@@ -31,7 +30,8 @@ from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemente
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
-from konik.sdk.resources import job_states, masked_values, migrations, owners, repairs, run_history
+from konik.sdk.resources import erasures, job_states, masked_values, migrations, owners, repairs, run_history
+from konik.sdk.resources.erasures import KeptKey
 from konik.sdk.resources.failures import Namespace, message_of, read_sealed_compensations, run_failed
 from konik.sdk.resources.inspection import main_variables, values_of
 from konik.sdk.resources.long_polls import (
@@ -57,7 +57,6 @@ lazy from konik.sdk.transport.interfaces import ApiClient
 
 POLL_FIRST_S, POLL_MAX_S, POLL_FACTOR = 0.02, 1.0, 1.3
 """The backoff between polls of an unfinished run, on a server that lacks AwaitWfRun."""
-ERASURE_POLL_MAX_S = 5.0
 """Each poll is a command, which the audit trail records."""
 
 
@@ -447,19 +446,18 @@ class Run[R]:
         await require_konik(self._client, "fail()")
         await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
-    async def erase(self) -> None:
+    async def erase(self) -> list[KeptKey]:
         """Permanently removes every value of the finished run and of its child workflows, and waits until that is done.
 
         Its id, its steps and who did what stay. Needs the permission ERASE. Raises FailedPrecondition while the run, a
         parent or a child is live, or has a failed compensation. It is safe to repeat.
+
+        Returns the run's unmasked keys that still have events or failed deliveries, because another run may take them.
+        Only the first call knows the keys.
         """
         await self._check()
         await require_konik(self._client, "erase()")
-        request, pause_s = EraseWfRunRequest(wf_run_id=self._id), POLL_FIRST_S
-        while not (erasure := await self._client.call("EraseWfRun", request, Erasure)).is_complete:
-            if erasure.HasField("time"):  # Until then, each call checks further children.
-                await self._client.clock.sleep(pause_s)
-                pause_s = min(2 * pause_s, ERASURE_POLL_MAX_S)
+        return await erasures.erase(self._client, self._id)
 
     async def _failed(self, run: WfRun) -> RunFailed:
         if run.HasField("failure"):

@@ -38,6 +38,7 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import ids, sibling_backfill
 from konik.statemachine.runs.bulk_jobs import queue as job_queue
+from konik.statemachine.runs.events import failed_deliveries
 from konik.statemachine.runs.incidents import backfill as incident_backfill
 from konik.statemachine.runs.queues import backfill as call_backfill
 from konik.statemachine.runs.tasks import attempts, queue
@@ -85,6 +86,8 @@ def _begin_changes(context: Context, before: int) -> None:
         call_backfill.begin(context)
     if version.EARLIER_SIBLINGS.is_active(context.txn) and not version.EARLIER_SIBLINGS.is_in(before):
         sibling_backfill.begin(context)
+    if version.ERASED_KEYS.is_active(context.txn) and not version.ERASED_KEYS.is_in(before):
+        failed_deliveries.list_earlier(context)
     if not version.JOB_QUEUES.is_in(before):
         job_queue.restart_all(context)
     if version.PARTIAL_PAUSES.is_active(context.txn) and not version.PAUSED_LIMITS.is_in(before):

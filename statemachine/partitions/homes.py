@@ -82,6 +82,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.BulkDeletion: _run("id"),
     internal.ErasureWork: _run("wf_run_id"),
     internal.ErasedWait: _at("id", slots.of_correlation),
+    internal.FailedDelivery: _at("id", slots.of_correlation),
     internal.ErasedFamily: lambda tenant, family: slots.of_bulk_jobs(tenant),
     internal.AbandonedLock: _at("limit", slots.of_limit),
     internal.EventOffer: _run("event.id.wf_run_id"),

@@ -20,7 +20,7 @@ from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.queries.webhook_payloads import selection_of
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Code, Rejection, not_found
-from konik.statemachine.runs.events import webhook_deliveries
+from konik.statemachine.runs.events import failed_deliveries, webhook_deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WEBHOOK_DEFS, webhook_def_key
 from konik.statemachine.values.value import MASK
@@ -63,12 +63,27 @@ def list_webhooks(reader: Reader, request: ListWebhooksRequest) -> WebhookList:
 
 @query("ListWebhookDeliveries", ListWebhooksRequest, _READ, traits=Traits(filters_names=True))
 def list_deliveries(reader: Reader, request: ListWebhooksRequest) -> WebhookDeliveryList:
+    if request.HasField("failed_at"):
+        return _failed_at_key(reader, request)
+
     def pick(raw: bytes) -> bytes | None:
         delivery = webhook_deliveries.find(reader, WfRunId.FromString(raw))
         return delivery.SerializeToString() if delivery is not None and reader.allows(_READ, delivery.event) else None
 
     wanted = everything(indexes.webhook_deliveries(reader.tenant, request.name))
     return fill(reader, request, WebhookDeliveryList(), wanted, pick=pick, at_least=PAGE_LOOKUPS_MIN)
+
+
+def _failed_at_key(reader: Reader, request: ListWebhooksRequest) -> WebhookDeliveryList:
+    """The key has only their ids, because the deliveries have other homes."""
+    event = request.failed_at.external_event_def_id.name
+
+    def pick(raw: bytes) -> bytes | None:
+        delivery = WebhookDelivery(id=WfRunId(id=raw.decode()), event=event, state=WebhookDelivery.FAILED)
+        return delivery.SerializeToString() if reader.allows(_READ, event) else None
+
+    wanted = everything(failed_deliveries.rows(reader, request.failed_at))
+    return fill(reader, request, WebhookDeliveryList(), wanted, pick=pick)
 
 
 @query("GetWebhookDelivery", WfRunId, _READ, traits=Traits(filters_names=True, admits_webhook=True))

@@ -15,7 +15,7 @@ from konik.statemachine.entry import KeyChanged
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import form_successors, twins, wf_runs
-from konik.statemachine.runs.events import correlation, guids, key_guards, open_batches
+from konik.statemachine.runs.events import correlation, failed_deliveries, guids, key_guards, open_batches
 from konik.statemachine.runs.incidents import compensations, membership, records
 from konik.statemachine.runs.permits import abandoned_locks, claims
 from konik.statemachine.runs.tasks import attempts
@@ -239,6 +239,8 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
             key_guards.release(context, raw)
         elif part == keys.PART_KEPT_GUARD:
             key_guards.release_dropped(context, raw)
+        elif part == keys.PART_FAILED_DELIVERY:
+            failed_deliveries.release(context, raw)
         elif part == keys.PART_ABANDONED_LOCK:
             abandoned_locks.release(context, raw)
         return

@@ -641,6 +641,8 @@ EXPIRING_RESULTS: Final = Change(9)
 """The leader can have the stored results of a process deleted, which that process would do with its next command."""
 ERASED_REQUESTERS: Final = Change(9)
 """An erasure removes the whole answer of the run's starter."""
+ERASED_KEYS: Final = Change(9)
+"""A key lists its failed deliveries. An erasure removes them, the key's late events, and events keyed by a run's id."""
 LARGE_RUNS: Final = Change(9)
 """In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
 LATE_TIMERS: Final = Change(9)

@@ -236,10 +236,18 @@ def erase(run: Id, yes: Yes = False, server: Server = None, certificates: Certif
     """Permanently remove every value of a finished run and its child workflows.
 
     Its id, its steps and who did what stay. So do the booleans and choices of answers, unless a guest or the run's
-    starter gave them.
+    starter gave them. It lists the events and deliveries that stay at the run's keys for another run.
     """
-    if yes or confirmed(f"permanently erase the values of {printable(run)} and its child workflows?"):
-        ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).erase())
+    if not yes and not confirmed(f"permanently erase the values of {printable(run)} and its child workflows?"):
+        return
+    for kept in ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).erase()):
+        event, key = printable(kept.event), printable(shlex.quote(kept.key))
+        if kept.has_events:
+            typer.echo(f"kept for another run: the events {event} at the key {key}")
+            typer.echo(f"  to remove them, run this once for each: konik delete correlatedEvent {key} {event}")
+        for delivery in kept.failed_deliveries:
+            typer.echo(f"kept for another run: the failed delivery {delivery} of {event} at the key {key}")
+            typer.echo("  to remove it, abort its incident: see `konik incidents`")
 
 
 async def _delete_run(client: Client, id: WfRunId) -> None:

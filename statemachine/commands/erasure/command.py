@@ -12,7 +12,7 @@ from konik.api.pb.runs_pb2 import EraseWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, ERASE
 from konik.api.pb.wf_run_pb2 import Erasure
 from konik.statemachine import limits, version
-from konik.statemachine.commands.erasure import copies, families, parts
+from konik.statemachine.commands.erasure import copies, event_keys, families, parts
 from konik.statemachine.commands.erasure.fields import strip
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
@@ -72,6 +72,7 @@ def _mark(run: Run, erasure: Erasure, origin: RunAction) -> None:
     run.context.reindex(run.prefix + keys.PART_WF_RUN)
     origin.caller = erasure.caller
     run_actions.record(run, RunAction.ERASED, origin)
+    event_keys.on_run_erased(run)
     run.wake_callers()
 
 

@@ -3,7 +3,6 @@
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.internal_pb2 import ErasedFamily, ErasedWait
-from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import limits, messages
 from konik.statemachine.commands.erasure import families
 from konik.statemachine.context import Context
@@ -20,10 +19,8 @@ def hide_from_feed(context: Context) -> None:
         context.written[:] = [write for write in context.written if write.table is RUN_ACTIONS and not write.before]
 
 
-def on_step_erased(context: Context, step: NodeRun) -> None:
-    if (wait := step.external_event).HasField("correlation_key"):
-        id = CorrelatedEventId(key=wait.correlation_key, external_event_def_id=wait.external_event_def_id)
-        context.send(_on_wait_erased, ErasedWait(id=id, wf_run_id=step.id.wf_run_id))
+def on_wait_erased(context: Context, id: CorrelatedEventId, run: WfRunId) -> None:
+    context.send(_on_wait_erased, ErasedWait(id=id, wf_run_id=run))
 
 
 @messages.on("ForgetErasedWait", ErasedWait)

@@ -7,11 +7,12 @@ from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.ids_pb2 import CorrelatedEventId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
-from konik.statemachine.commands.erasure import copies, decisions
+from konik.statemachine.commands.erasure import copies, decisions, event_keys
 from konik.statemachine.commands.erasure.fields import strip
 from konik.statemachine.runs import deletion, siblings, user_tasks
 from konik.statemachine.runs.tasks import attempts
@@ -41,6 +42,8 @@ def erase(run: Run, key: bytes, raw: bytes) -> None:
     part = rest[:1]
     if part not in STRIPPED or (part == keys.PART_ACTION and RunAction.FromString(raw).kind == RunAction.STAGE):
         deletion.remove_part(context, part, key, raw)
+        if part == keys.PART_KEPT_GUARD:
+            _forget_key(run, CorrelatedEventId.FromString(raw))
         return
     stored = context.load_existing(PARTS[part], key)
     STRIPPED[part](run, stored)
@@ -53,8 +56,14 @@ def _strip_thread(run: Run, thread: Message) -> None:
 
 def _strip_step(run: Run, step: NodeRun) -> None:
     deletion.stop_waiting(run.context, step)
-    copies.on_step_erased(run.context, step)
+    if (wait := step.external_event).HasField("correlation_key"):
+        _forget_key(run, CorrelatedEventId(key=wait.correlation_key, external_event_def_id=wait.external_event_def_id))
     strip(step)
+
+
+def _forget_key(run: Run, id: CorrelatedEventId) -> None:
+    copies.on_wait_erased(run.context, id, run.wf_run.id)
+    event_keys.on_key_erased(run.context, id, run.wf_run.id)
 
 
 def _strip_call(run: Run, call: TaskRun) -> None:

@@ -153,19 +153,22 @@ def remove(context: Context, event: CorrelatedEvent, loss: str = "") -> None:
 
 def remove_late(context: Context, id: CorrelatedEventId) -> bool:
     """Deletes one late event that no run has reserved, and takes it out of its incident. Returns False without one."""
-    event = _find(context, id)
-    queue = queues.find(context, id)
     if (aside := next(late_events.stored(context, id), None)) is not None:
         late_events.take(context, id, aside.arrival)
         guids.on_event_removed(context, aside, webhook_deliveries.DELETED)
-    elif event is None or not event.HasField("late"):
-        return False
-    elif queue is None:
+        return True
+    event = _find(context, id)
+    return event is not None and event.HasField("late") and remove_unreserved(context, event)
+
+
+def remove_unreserved(context: Context, event: CorrelatedEvent) -> bool:
+    """Deletes the key's earliest event. Returns False if it is being offered to a run."""
+    if (queue := queues.find(context, event.id)) is None:
         remove(context, event, webhook_deliveries.DELETED)
     elif queue.offered_guid or queue.HasField("broadcast"):
         return False
     else:
-        queues.pop(context, id, queue, webhook_deliveries.DELETED)
+        queues.pop(context, event.id, queue, webhook_deliveries.DELETED)
     return True
 
 

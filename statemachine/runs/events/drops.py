@@ -36,6 +36,8 @@ def record_early(context: Context, event: CorrelatedEvent, waiter: NodeRunId) ->
     copy = external_events.addressed_copy(context, event, waiter)
     copy.created_at.CopyFrom(event.created_at)
     copy.claimed, copy.dropped_reason = True, external_events.TOO_EARLY
+    if event.HasField("late"):  # Its key keeps the content, which belongs to an earlier run and goes with its erasure.
+        copy.ClearField("content")
     guids.retain(context, event.id, event.guid)  # Otherwise a repetition would count as an event since the start.
     context.send(_on_early, EventOffer(id=event.id, event=copy, sent_guid=event.guid))
 

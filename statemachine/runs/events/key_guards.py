@@ -17,7 +17,7 @@ from itertools import chain, islice, product
 from konik.api.pb.enums_pb2 import HALTED, RUNNING, STARTING
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
-from konik.api.pb.internal_pb2 import KeyGuard, TakenEvent, Timer
+from konik.api.pb.internal_pb2 import CorrelationWaiter, KeyGuard, TakenEvent, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
@@ -30,9 +30,12 @@ from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
+    EXTERNAL_EVENT_DEFS,
     KEY_GUARDS,
     VARIABLES,
     correlated_event_key,
+    correlation_waiters_prefix,
+    external_event_def_key,
     key_guard_key,
 )
 from konik.statemachine.timing import timers
@@ -166,6 +169,25 @@ def require_taker(context: Context, id: CorrelatedEventId, workflows: Sequence[s
             "run waits for another one. To keep it for a later run, declare the event with before_run=True, or with "
             "a queue"
         )
+
+
+def earliest_taker(context: Context, id: CorrelatedEventId, root: WfRunId) -> bytes | None:
+    """Returns the earliest start of a live run that may take the key's event, or None. The root's family is left out.
+
+    The start is empty if it is not known, or if the run also takes the events from before it.
+    """
+    name, family = id.external_event_def_id.name, f"{keys.wf_run_text(root)}_"
+    if any(not f"{taker}_".startswith(family) for taker in (_find(context, id) or KeyGuard()).takers):
+        return b""
+    prefix = correlation_waiters_prefix(context.tenant, name, id.key)
+    waiters = islice(context.scan(prefix, keys.after(prefix)), limits.FORWARDED_PER_TRANSACTION_MAX)
+    starts = [CorrelationWaiter.FromString(raw).run_start for _, raw in waiters]
+    if (event_def := context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))) is not None:
+        live = islice(_started_since(context, event_def.declared.waiting_workflows, b""), limits.NEWER_RUNS_CHECKED_MAX)
+        starts += (
+            external_events.start_of(run) for run in live if _is_before_wait(run, name) and _mentions(run, id.key)
+        )
+    return min(starts, default=None)
 
 
 def _started_since(context: Context, workflows: Sequence[str], arrival: bytes) -> Iterator[Run]:

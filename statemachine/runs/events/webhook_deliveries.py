@@ -18,6 +18,7 @@ from konik.api.pb.webhooks_pb2 import WebhookDelivery
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
+from konik.statemachine.runs.events import failed_deliveries
 from konik.statemachine.runs.incidents import patterns, records
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -71,6 +72,7 @@ def _set_state(context: Context, delivery: WebhookDelivery, state: WebhookDelive
     delivery.state = state
     delivery.error = ""
     context.save(WEBHOOK_DELIVERIES, webhook_delivery_key(context.tenant, delivery.id), delivery)
+    failed_deliveries.on_state_set(context, delivery)
 
 
 @OUTCOME.on_receipt()

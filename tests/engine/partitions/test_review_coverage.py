@@ -30,7 +30,8 @@ TREATMENTS = {
     "Nothing waits for it. The key keeps taking that id for a repetition.": "ReleaseEventGuid",
     "Nothing waits for it. It is lost like the command that has sent it.": "StartMigration ReopenLimitKey CloseLimit",
     "Nothing waits for it. The key or the job keeps its copy until that expires or is deleted.": """
-        ForgetErasedWait ForgetAbandonedLock ForgetErasedRunsInBulkJobs""",
+        ForgetErasedWait ForgetAbandonedLock ForgetErasedRunsInBulkJobs SweepErasedKey UnlistFailedDelivery""",
+    "Nothing waits for it. An erasure misses the delivery, which stays in its incident.": "ListFailedDelivery",
     "It is part of a review, which each further recovery starts again.": """
         ReviewPermits ReportReview ReportLoss InquireAboutOffer OfferEventAgain RepeatEventOffer CheckPassedOverWaiter
         InquireAboutSentEvent SendEventAgain InquireAboutReceipt InquireAboutScheduledRun CompareScheduledRun""",
@@ -43,14 +44,15 @@ TREATMENTS = {
         ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
         ReviewEndedThreads SwitchAtFirstWait ExpireWfRun KillAttempts ReleaseEventKeysOfWfRun
         ContinueDeletingWfRunAndChildren DeleteChildOfDeletedWfRun EraseWfRunBatch
-        SendDelivery ActOnDeliveryOfIncident
+        FindKeyOfFailedDelivery SendDelivery ActOnDeliveryOfIncident
         VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts ResumeAfterComputation""",
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnCallOfQueue ListEarlierCall ListEarlierCalls RematchTickets ReviewPausedCall ReviewPausedCalls
         ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
         ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs
         ResumeAfterRecovery ReviewBulkJobs ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims
-        SweepLimitKeys TrimFeed MarkPartialPauses ListEarlierForm ListEarlierForms ComputeSlice""",
+        SweepLimitKeys TrimFeed MarkPartialPauses ListEarlierForm ListEarlierForms
+        ListEarlierDeliveries ComputeSlice""",
 }
 
 

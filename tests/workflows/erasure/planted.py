@@ -30,6 +30,7 @@ from konik.sdk import (
 )
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
+from tests.engine import invariants
 
 MARKER = "Quixotrevel"
 """Only letters, so that neither the pattern of an incident nor the word index changes it."""
@@ -198,3 +199,14 @@ def traces(engine):
     """
     marker, pairs = MARKER.lower().encode(), engine.view.pairs.items()
     return [key for key, value in pairs if marker in (key + value).lower() and key[:1] != keys.SESSION_RESULT]
+
+
+def erased(cluster, run):
+    """Erases the run, and returns what the state has of the marker once the answers to commands have expired."""
+    assert traces(cluster.engine)
+    run.erase()
+    cluster.skip(RESULTS_KEPT)
+    invariants.check_indexes(cluster.engine.view)
+    invariants.check_counts(cluster.engine.view)
+    invariants.check_unclaimed(cluster.engine.view)
+    return traces(cluster.engine)

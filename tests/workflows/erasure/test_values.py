@@ -21,10 +21,10 @@ from tests.engine import invariants, workshop
 from tests.workflows.erasure.planted import (
     DAY,
     MARKER,
-    RESULTS_KEPT,
     Ballot,
     check,
     claim,
+    erased,
     failing,
     finished_claim,
     look_up,
@@ -39,17 +39,6 @@ from tests.workflows.webhooks import shop
 def steps(cluster, run):
     found = cluster.engine.get_all("ListNodeRuns", ListNodeRunsRequest(wf_run_id=run.id), NodeRunList)
     return [(step.id, step.node_name, step.status, step.arrival_time, step.end_time) for step in found]
-
-
-def erased(cluster, run):
-    """Erases the run, and returns what the state has of the marker once the answers to commands have expired."""
-    assert traces(cluster.engine)
-    run.erase()
-    cluster.skip(RESULTS_KEPT)
-    invariants.check_indexes(cluster.engine.view)
-    invariants.check_counts(cluster.engine.view)
-    invariants.check_unclaimed(cluster.engine.view)
-    return traces(cluster.engine)
 
 
 def erase(engine, id="run"):
