@@ -126,6 +126,8 @@ class Output(tree.StepOutput):
     annotation: Any
     keeps_secrets: bool = False
     """Whether it may have what it was given, whatever its type says. A task's type is trusted."""
+    is_ballot: bool = False
+    """Whether it is an answer of a secret vote."""
 
     @override
     def parts(self) -> Sequence[object]:

@@ -356,7 +356,7 @@ def ask[T](
     `ask.several(Vote, group="board", count=3)` asks that many different people at once, and returns their `Answer`s in
     the order of arrival. It has the same options, except `user`, `guest` and `distinct`. It closes the other forms as
     soon as `until(answers)` is true. At its `deadline`, the TimeoutError has the `answers` so far. With `secret=True`,
-    no voter sees another's answer.
+    only the workflow learns who chose what.
     """
     rehearsal.refuse_in_task("ask()", _MOVE)
     local = LocalForm(form_name(form), title or "", exclude, distinct, notify, guest)

@@ -317,7 +317,9 @@ def _require_repetition(context: Context, task: UserTaskRun, user: str, request:
     if siblings.is_taken(task, user) and version.WHOLE_VOTES.is_active(context.txn):
         raise failed_precondition("the vote has ended, or has no free seat, so this answer has no effect")
     results = form_proposals.saved(task) | _ingest_results(context, request.results)
-    if (user and not people.is_same(context, user, task.user_id)) or results != dict(task.results):
+    # Accepting a repetition would confirm a guess of a secret answer.
+    is_equal = results == dict(task.results) and not form_secrets.is_foreign_ballot(context, task)
+    if (user and not people.is_same(context, user, task.user_id)) or not is_equal:
         raise failed_precondition(
             f"{task.user_id or 'a user'} has already answered {form}, so this answer has no effect"
         )

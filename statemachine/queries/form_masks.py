@@ -26,8 +26,10 @@ _MASK_TABLES_SINCE, _NOTES_SINCE = 4, 6
 class FormMasks:
     """Masks the forms of one query in place, and analyses each graph node once."""
 
-    def __init__(self, reader: Reader) -> None:
+    def __init__(self, reader: Reader, voter: str = "") -> None:
+        """`voter` is the person for whom the caller shows a form, if the query names one."""
         self._reader = reader
+        self._voter = voter
         self._unmasked: dict[tuple[bytes, str, str], set[str] | None] = {}
         self._unlisted: dict[tuple[bytes, str, str], list[str]] = {}
 
@@ -38,7 +40,7 @@ class FormMasks:
                 self.hide(task, step)
             else:
                 self.list_secrets(task, step)
-                form_secrets.hide(self._reader, task)
+                form_secrets.hide(self._reader, task, self._voter)
 
     def list_secrets(self, task: UserTaskRun, step: NodeRun) -> None:
         """Completes `secret_fields` with the masked fields that an earlier compiler has left out."""
@@ -50,7 +52,7 @@ class FormMasks:
 
     def hide(self, task: UserTaskRun, step: NodeRun) -> None:
         self.list_secrets(task, step)
-        form_secrets.hide(self._reader, task)
+        form_secrets.hide(self._reader, task, self._voter)
         if (unmasked := self._unmasked_fields(task, step)) is not None:
             for values in (task.initial, task.results, *(x.saved.results for x in task.events if x.HasField("saved"))):
                 for name in set(values) - unmasked:

@@ -63,7 +63,7 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
         task = votes.seen_by(reader, votes.shown_seat(reader, task, user), user)
     is_foreign_seat = siblings.is_seat(task) and not people.may_see(reader, task)
     people.require_visible(reader, votes.visible_seat(reader, task) if is_foreign_seat else task)
-    FormMasks(reader).hide_from_viewer(task)
+    FormMasks(reader, request.user_id).hide_from_viewer(task)
     if is_vote:
         votes.keep_only_values_of(task, user)  # Another person's answer has got masks for its secret fields.
     if not people.is_caller(reader, user):

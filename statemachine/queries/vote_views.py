@@ -45,7 +45,7 @@ class Standing:
         vote.scheduled_time.CopyFrom(first.scheduled_time)
         vote.status = self._status()
         vote.claimants.extend(form.user_id for form in self._forms if form.status in OPEN and form.user_id)
-        masks = FormMasks(self._reader)
+        masks = FormMasks(self._reader, user)
         vote.history.extend(vote_history.of(self._reader, self._seat, self._answers, vote.status, user))
         free_bytes = limits.PAGE_BYTES_MAX // 2 - vote.ByteSize()  # The other half is for the user's own seat.
         for form in sorted(self._answers, key=lambda form: indexes.completion(form).time.ToNanoseconds()):

@@ -16,10 +16,10 @@ _EMPTY: Final = (NULL, VariableValue(str=""), VariableValue(json_arr="[]"), Vari
 """Asterisks for these would tell a colleague that the field is filled in."""
 
 
-def hide(reader: Reader, form: UserTaskRun) -> None:
+def hide(reader: Reader, form: UserTaskRun, voter: str = "") -> None:
     """Masks the form in place. An unauthenticated caller could be anybody, so it reads no secret."""
     _hide_omissions(reader, form)
-    hide_ballot(reader, form)
+    hide_ballot(reader, form, voter)
     saves = [each.saved.results for each in form.events if each.HasField("saved")] if form.secret_fields else []
     for name in form.secret_fields:
         proposed = [form.initial[name]] if _is_proposed(form, name) else []
@@ -42,14 +42,31 @@ def _hide_omissions(reader: Reader, form: UserTaskRun) -> None:
             form.results[name].CopyFrom(MASK)
 
 
-def hide_ballot(reader: Reader, form: UserTaskRun) -> None:
-    """Removes the values of a secret ballot, except the caller's own. A reader of the run has them from its steps."""
-    if not form.is_secret or reader.allows((ACL_WORKFLOW, READ), form.wf_spec_name):
+def hide_ballot(reader: Reader, form: UserTaskRun, voter: str = "") -> None:
+    """Removes the values of a secret ballot, except the caller's own.
+
+    A backend that asks on behalf of a `voter` gets that person's values if it has entered them itself.
+    """
+    if not form.is_secret or _legacy_reads_ballots(reader, form):
         return
-    votes.keep_only_values_of(form, reader.principal)
-    if not siblings.is_seat(form) and not votes.is_seat_of(form, reader.principal):
+    person = voter if voter and _has_entered(reader, form) else reader.principal
+    votes.keep_only_values_of(form, person)
+    if not siblings.is_seat(form) and not votes.is_seat_of(form, person):
         form.initial.clear()  # The form asks again, so it has the refused answer and the reason.
         form.ClearField("notes")
+
+
+def is_foreign_ballot(reader: Reader, form: UserTaskRun) -> bool:
+    """Whether another caller has given the answer of a secret ballot."""
+    if not form.is_secret or not version.SECRET_BALLOTS.is_active(reader.txn):
+        return False
+    return any(event.HasField("completed") and event.caller != reader.principal for event in form.events)
+
+
+def _has_entered(reader: Reader, form: UserTaskRun) -> bool:
+    """Whether the form has been saved or answered, and only by the caller, who is authenticated."""
+    callers = {_caller(event) for event in form.events if event.HasField("saved") or event.HasField("completed")}
+    return callers == {reader.principal} and reader.principal != ANONYMOUS
 
 
 def _is_proposed(form: UserTaskRun, name: str) -> bool:
@@ -79,3 +96,11 @@ def restored(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> dict[str, 
 def masks_among(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> list[str]:
     """Returns the secret fields for which a caller has sent back the asterisks."""
     return [name for name in form.secret_fields if sent.get(name) == MASK]
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_reads_ballots(reader: Reader, form: UserTaskRun) -> bool:
+    """Commands return forms too, so the rule changes with the version."""
+    return not version.SECRET_BALLOTS.is_active(reader.txn) and reader.allows((ACL_WORKFLOW, READ), form.wf_spec_name)

@@ -655,6 +655,8 @@ UNOPENED_ROWS: Final = Change(9)
 """In this language version, reading a plain scalar of a packed record or dict does not open it."""
 COMPUTATION_QUEUE: Final = Change(9)
 """Every long computation runs in slices, from a queue of its own. That includes the retracing of one step."""
+SECRET_BALLOTS: Final = Change(9)
+"""A caller that may read a run no longer gets the values of its secret ballots."""
 STUCK_FORMS: Final = Change(9)
 """In this language version, a form that nobody can answer gets an earlier assignee or a new link, or is an incident."""
 COMMON_LIBRARY: Final = Change(9)

@@ -274,7 +274,7 @@ def test_no_voter_reads_anothers_secret_answer_or_draft():
     assert "reason" not in seen and "thought" not in seen
     assert answers(kit, id, "bob") == {"ada": None}
     with login(kit, "audra", "auditors"):
-        assert [form.values["remark"] for form in kit.answers().forms] == ["my reason"]
+        assert [(form.user, form.values) for form in kit.answers().forms] == [("ada", {})]
     for user in ("bob", "carl"):
         kit.answer(Vote(True), user, id=id)
     assert run.result == ["ada", "bob", "carl"]
@@ -292,7 +292,8 @@ def test_a_secret_answer_that_a_validator_refuses_stays_secret_and_does_not_coun
         with pytest.raises(FailedPrecondition, match="secret"):
             kit.assign_form(again.id, user="bob", override_claim=True)
     kit.answer(Choice(1), "ada", id=again.id)
-    assert answers(kit, id, "ada") == {"ada": {"number": 1}}
+    with login(kit, "ada", "board"):
+        assert answers(kit, id, None) == {"ada": {"number": 1}}
 
 
 def test_secret_is_a_constant():

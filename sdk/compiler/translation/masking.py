@@ -5,6 +5,8 @@ bring masked data into it. It follows data, not decisions: a branch on a masked 
 
 The constructs report the assignments and mutations that they translate. The other flows are read from the finished IR:
 through calls, callbacks and exceptions.
+
+The answers of a secret vote are masked in the same way, but a count of them is not.
 """
 
 from collections import defaultdict
@@ -29,6 +31,8 @@ SECRET = Sensitivity(None, True)
 """Stands for masked data that is no value of the workflow, such as the text of a step's failure."""
 _UNCAUGHT = Sensitivity(None, True)
 """Like `SECRET`, for a business error with masked content that the `except` clause does not name."""
+
+_COUNTS: Final = frozenset({"all", "any", "len", "sum"})
 
 Path = tuple[int | str, ...]
 EACH: Final = -1
@@ -93,6 +97,9 @@ class Masking:
     assignments: list[Flow] = field(default_factory=list)
     mutations: list[Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
+    _ballots: set[Variable] = field(default_factory=set)
+    """Variables that can hold an answer of a secret vote, or something that is computed from one."""
+    _has_secret_vote: bool = False
     classes: set[str] = field(default_factory=set)
     """The ids of the classes that have a masked field or masked content."""
     of_awaitables: set[str] = field(default_factory=set)
@@ -137,21 +144,46 @@ class Masking:
         self._add_missing_keys(parts)
         self._add_calls(parts)
         caught = self._add_exceptions(blocks, threads, fails_masked, errors)
-        size = -1
-        while size != (size := len(self._derived)):
-            self._derived.update(self.changed(each for each in self.mutations if self.is_masked(each.value)))
-            for variable, value, *_ in self.assignments:
-                if variable not in self._derived and self.is_masked(value):
-                    self._derived.add(variable)
+        self._propagate(self._derived, self._has_secret)
+        self._has_secret_vote = any(step.node.user_task.is_secret for step in walker.find(blocks, ir.Step))
+        self._propagate(self._ballots, self.has_ballot)
         # A failure that is raised again keeps its own mask. Only a name for it can reveal its text.
         self._derived -= caught
 
+    def _propagate(self, holders: set[Variable], is_in: Callable[[walker.Code], bool]) -> None:
+        """Adds the variables that get a value for which `is_in` holds. That test reads `holders`."""
+        size = -1
+        while size != (size := len(holders)):
+            holders.update(self.changed(each for each in self.mutations if is_in(each.value)))
+            for variable, value, *_ in self.assignments:
+                if variable not in holders and is_in(value):
+                    holders.add(variable)
+
     def is_only_declared(self, variable: Variable) -> bool:
         """Whether the variable's masked data is only where its type says."""
-        return variable not in self._derived
+        return variable not in self._derived and variable not in self._ballots
 
     def is_masked(self, code: walker.Code) -> bool:
         """Whether an expression or a step-free statement touches masked data."""
+        return self._has_secret(code) or self.has_ballot(code)
+
+    def has_ballot(self, code: walker.Code) -> bool:
+        """Whether the code touches an answer of a secret vote, other than to count it."""
+        if not self._has_secret_vote:
+            return False
+        match code:
+            case Variable():
+                return code in self._ballots
+            case Output():
+                return code.is_ballot or self.has_ballot(code.given)
+            case ir.Revealed():
+                return False
+            case tree.BuiltInCall(name) if name in _COUNTS:
+                return False
+            case _:
+                return any(map(self.has_ballot, walker.children(code)))
+
+    def _has_secret(self, code: walker.Code) -> bool:
         return any(map(self._is_masked_node, walker.walk(code, descend=_is_unmarked)))
 
     def _is_masked_node(self, node: tree.Node) -> bool:
@@ -169,10 +201,10 @@ class Masking:
             case tree.New(id) | tree.NewModel(id) | tree.Restore(id) | tree.Validate(id) | tree.NewException(id):
                 return id in self.classes
             case _:
-                return self._was_given_mask(node) or any(self.is_masked(self.result_of(x)) for x in self.called(node))
+                return self._was_given_mask(node) or any(self._has_secret(self.result_of(x)) for x in self.called(node))
 
     def _was_given_mask(self, code: walker.Code) -> bool:
-        return isinstance(code, Output) and self.is_masked(code.given)
+        return isinstance(code, Output) and self._has_secret(code.given)
 
     def called(self, code: tree.Node) -> list[str]:
         """The functions of the module that an expression itself may call."""

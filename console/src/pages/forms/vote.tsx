@@ -52,7 +52,7 @@ export function Standing({ form, user }: { form: Form; user: string }) {
         <b>{turnoutText(task)}.</b> {tallies(form).join(" ")}
         {claimants.length > 0 && ` Claimed by ${claimants.join(", ")}.`}
       </p>
-      {task.isSecret && <p class="faint">This is a secret ballot: no voter sees another's answer.</p>}
+      {task.isSecret && <p class="faint">This is a secret ballot: nobody sees another person's answer.</p>}
       <ul class="entries">
         {answers.map((answer) => (
           <Ballot key={answer.id?.userTaskGuid} {...{ form, answer }} isOwn={isSameUser(answer.userId, user)} />

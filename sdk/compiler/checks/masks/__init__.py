@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from konik.sdk.compiler.checks.masks import disclosures, readable_sources
+from konik.sdk.compiler.checks.masks import ballots, disclosures, readable_sources
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.refusals import add_refusals
 
@@ -12,7 +12,7 @@ def check(constants: Iterable[object], to: Translator) -> None:
 
     The masks must be solved.
     """
-    found = [*disclosures.refusals(to), *readable_sources.refusals(constants, to)]
+    found = [*disclosures.refusals(to), *ballots.refusals(to), *readable_sources.refusals(constants, to)]
     if not found:
         return
     first, *others = sorted(found, key=lambda error: (error.filename, error.lineno, error.offset, error.msg))

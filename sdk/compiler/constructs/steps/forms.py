@@ -163,7 +163,7 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
     _add_escalations(step, given["escalate"], node, to)
     _add_due(step, given["due"], node, to)
     waits.limit(step, given["deadline"], node, to)
-    return tasks.output(form, node, to)
+    return tasks.output(form, node, to, is_ballot=task.is_secret)
 
 
 def answer(node: ast.Call, to: Translator) -> Operand:

@@ -243,13 +243,19 @@ def _unless_none(option: Expression, value: Expression, default: int | str) -> E
 
 
 def output(
-    annotation: Annotation, node: ast.AST, to: Translator, given: Sequence[Expression] = (), keeps_secrets: bool = False
+    annotation: Annotation,
+    node: ast.AST,
+    to: Translator,
+    given: Sequence[Expression] = (),
+    keeps_secrets: bool = False,
+    *,
+    is_ballot: bool = False,
 ) -> Operand:
     """The output of the step that was just emitted. It is masked if one of the arguments in `given` is."""
     if annotation is NoneType:
         return NONE
     to.arrivals.append(annotation)
-    code = ir.Output(to.describe(annotation, node), list(given), annotation, keeps_secrets)
+    code = ir.Output(to.describe(annotation, node), list(given), annotation, keeps_secrets, is_ballot)
     return Computed(marked(code, annotation), annotation)
 
 
