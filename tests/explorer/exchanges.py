@@ -97,14 +97,17 @@ class Votes(Form):
 
 @construct
 class Ballots(Votes):
-    """A secret vote of three, which escalates to one person and then runs out. A call answers one seat at most."""
+    """A vote of three, which escalates to one person and then runs out. A call answers one seat at most.
+
+    It is not secret, because that would mask the log lines from which the ledger reads its marks.
+    """
 
     def timers_s(self, site):
         return (2, 3)
 
     def write(self, site, to):
         escalation, deadline = (f"timedelta(seconds={seconds})" for seconds in self.timers_s(site))
-        options = f'secret=True, escalate=[reassign({escalation}, user="chair")], deadline={deadline}'
+        options = f'escalate=[reassign({escalation}, user="chair")], deadline={deadline}'
         with to.indented("try:", site):
             to.line(f'ask.several(Approval, group="sales", count=3, {options})', site)
         with to.indented(f"except TimeoutError as error_{site.number}:", site):
