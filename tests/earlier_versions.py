@@ -153,8 +153,8 @@ def _encode_without_zones(spec):
     """Before language version 9, every argument needed its time zones, and none got marks."""
     for _, part in walk(spec, ""):
         if isinstance(part, VariableAssignment) and part.program:
-            for tag in ("encode with zones", "encode with marks", "encode as final"):
-                part.program = part.program.replace(f'["{tag}",', '["encode",', 1)
+            for variant in ("with zones", "with marks", "as final", "as valid", "as final and valid"):
+                part.program = part.program.replace(f'["encode {variant}",', '["encode",', 1)
 
 
 def _for(engine, request, fingerprint_suffix):

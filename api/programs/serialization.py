@@ -29,6 +29,8 @@ _ENCODINGS: Final = {
     "encode with zones": tree.EncodeWithZones,
     "encode with marks": tree.EncodeWithMarks,
     "encode as final": tree.EncodeAsFinal,
+    "encode as valid": tree.EncodeAsValid,
+    "encode as final and valid": tree.EncodeAsFinalAndValid,
 }
 
 

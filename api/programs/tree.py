@@ -552,6 +552,14 @@ class EncodeAsFinal(EncodeWithMarks, tag="encode as final"):
     """The same for Python code, which builds each record again. A mark keeps a hook from changing the record twice."""
 
 
+class EncodeAsValid(EncodeWithMarks, tag="encode as valid"):
+    """The same for a Python task whose models have validators. The value's claim keeps them from running again."""
+
+
+class EncodeAsFinalAndValid(EncodeAsFinal, tag="encode as final and valid"):
+    """The same for a Python task that gets both records with a hook and models with validators."""
+
+
 class FunctionDefinition(Form):
     """A function of the module. It is stored as a JSON object."""
 

@@ -12,7 +12,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.context_variables import setting
 from konik.sdk.language.checkpoints import Parts
 from konik.sdk.values.codec.classes import OMITTED_FIELDS
-from konik.sdk.values.conversion import from_value
+from konik.sdk.values.conversion import as_argument
 from konik.sdk.values.records import Field
 from konik.sdk.values.schema import has_constant_default
 
@@ -29,10 +29,10 @@ def watched(convert: Callable[..., list[Any]], *given: Any) -> tuple[list[Any], 
 
 
 def read(value: VariableValue, annotation: Any) -> Any:
-    """Like `from_value`, for an argument."""
+    """Like `as_argument`, and it notes the defaults that have been drawn."""
     omitted: dict[int, Field] = {}
     with setting(OMITTED_FIELDS, omitted):
-        argument = from_value(value, annotation)
+        argument = as_argument(value, annotation)
     if not all(map(has_constant_default, omitted.values())) and (drawn := _DRAWN.get()) is not None:
         drawn[id(argument)] = argument, annotation
     return argument

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, cast
 from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException, ReportedCause
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import TaskException, ValueConversionError
 from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.completion import CompleteLater
@@ -18,6 +19,8 @@ from konik.sdk.language.sealed_errors import HIDDEN_TEXT, attributes_with, publi
 from konik.sdk.transport.sizes import LARGE_VALUE_BYTES_MAX, USE_STORED
 from konik.sdk.values import losses
 from konik.sdk.values.codec.secrecy import annotations_of, declares_sealed, may_hide_sealed, writable
+from konik.sdk.values.codec.tags import KEEPS_CLASSES
+from konik.sdk.values.codec.trust import VALIDATES_DATA
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.narrowing import class_of
@@ -53,7 +56,8 @@ class ResultTooLarge(ValueConversionError):
 
 def success(result: object, declared: Any) -> ReportTaskRun:
     """Raises ValueConversionError."""
-    output = to_value(result, declared)
+    with setting(VALIDATES_DATA, KEEPS_CLASSES.get()):
+        output = to_value(result, declared)
     if (size := output.ByteSize()) > LARGE_VALUE_BYTES_MAX:
         raise ResultTooLarge(f"the result has {size:,} bytes, and the limit is {LARGE_VALUE_BYTES_MAX:,}. {USE_STORED}")
     return ReportTaskRun(status=TaskStatus.TASK_SUCCESS, output=output)

@@ -11,7 +11,7 @@ from konik.sdk.errors import ValueConversionError, WorkflowError
 from konik.sdk.language.tasks import Parameter, Task
 from konik.sdk.names import dashed, prefixed
 from konik.sdk.values import reasons, rules, schema
-from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.conversion import revalidated, to_value
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import is_record, library_of, record_of
 
@@ -27,7 +27,7 @@ def validate[T](value: T) -> T:
     if not is_record(kind := class_of(value)):
         raise WorkflowError(RECORDS_ONLY)
     try:
-        built = cast(object, from_value(to_value(value, kind), kind))
+        built = cast(object, revalidated(to_value(value, kind), kind))
     except ValueConversionError as error:
         raise ValueError(str(error)) from None
     return cast(T, task_for(kind).function(built))
@@ -41,7 +41,7 @@ class Validation(Task[Any]):
     @override
     def _argument(self, variable: VarNameAndVal, parameter: Parameter) -> Any:
         try:
-            return from_value(variable.value, parameter.annotation)
+            return revalidated(variable.value, parameter.annotation)
         except ValueConversionError as error:
             return error
 

@@ -17,8 +17,8 @@ from konik.sdk.values.codec.choices import Choice, Enumeration, has_missing_hook
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary
+from konik.sdk.values.codec.delegated import Delegated
 from konik.sdk.values.codec.enveloped import Enveloped
-from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson
 from konik.sdk.values.codec.wrappers import Converted
 from konik.sdk.values.records import STRUCTS, validation_of

@@ -21,7 +21,7 @@ from konik.sdk.values.codec.choices import Choice, Enumeration
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Dictionary, TypedDictionary, Untyped
-from konik.sdk.values.codec.libraries import Delegated
+from konik.sdk.values.codec.delegated import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.tags import untagged
 from konik.sdk.values.codec.wrappers import unwrapped

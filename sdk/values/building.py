@@ -10,7 +10,7 @@ import typing
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from decimal import Decimal
-from functools import partial
+from functools import lru_cache, partial
 from typing import Annotated, Any, Final
 
 lazy import msgspec
@@ -23,13 +23,18 @@ from konik.sdk.values.annotations import is_union, may_be_none, resolved
 from konik.sdk.values.codec.classes import CLASS_KEY, RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary
+from konik.sdk.values.codec.delegated import Delegated
+from konik.sdk.values.codec.libraries import LibraryWritten
 from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
-from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Shape
+from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Shape, readable_parts, walk
+from konik.sdk.values.codec.trust import TRUST, Trust
+from konik.sdk.values.codec.validated import ValidatedShape
 from konik.sdk.values.codec.wrappers import Converted, Foreign, unwrapped
 from konik.sdk.values.markers import marking_in
 from konik.sdk.values.reasons import Problem, Refusal
-from konik.sdk.values.records import field_types
+from konik.sdk.values.records import field_types, record_of
 
+_CACHED_MAX: Final = 4096
 _ESCAPES: Final = re.compile(
     r"\\\\|\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|(\\ud[89a-f][0-9a-f]{2}|[\ud800-\udfff])", re.IGNORECASE
 )
@@ -57,6 +62,7 @@ def built(text: str, annotation: Any) -> object:
         value = _value(_checked_syntax(readable.strip() or "null"), annotation)
         if readable != text and _has_half(value, annotation):
             raise Refusal.of("a string has half of a surrogate pair, which UTF-8 cannot hold")
+        _require_arrival(value, annotation)
     except RecursionError:
         raise WrongFields({"": "the value is nested too deeply"}) from None
     except Refusal as refusal:
@@ -76,6 +82,29 @@ def _has_half(value: object, annotation: Any) -> bool:
     with setting(IS_PROBING, True), setting(IS_ENCRYPTED, True):
         written = repr(shape_of(annotation, Dialect.JSON).write(value))
     return repr(_FOR_HALF)[1:-1] in written
+
+
+def _require_arrival(value: object, annotation: Any) -> None:
+    """Only a model can be put together without its constructor. Any other class may refuse the fields that it made."""
+    shape = shape_of(annotation, Dialect.JSON)
+    if not _runs_code_on_arrival(shape):
+        return
+    try:
+        with setting(IS_PROBING, True), setting(TRUST, Trust.ALL):
+            shape.read(shape.write(value), exact=False)
+    except Exception:  # A hook may raise anything, and may quote a masked field.
+        raise Refusal.of("the value could not be passed to a task, because its class refuses its own fields") from None
+
+
+@lru_cache(_CACHED_MAX)
+def _runs_code_on_arrival(root: Shape) -> bool:
+    for shape in walk(root, readable_parts):
+        if isinstance(shape, LibraryWritten) or (isinstance(shape, Delegated) and shape.own is None):
+            return True
+        is_constructed = isinstance(shape, RecordShape) and not isinstance(shape, ValidatedShape)
+        if is_constructed and record_of(shape.kind).validator is not None:
+            return True
+    return False
 
 
 def _value(text: str, annotation: Any) -> Any:

@@ -6,6 +6,7 @@ from enum import Enum
 from typing import Any, overload
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import VALIDATED
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
@@ -14,6 +15,7 @@ from konik.sdk.values.codec.enclosure import adopted
 from konik.sdk.values.codec.messages import compacted, document_of, message_of, parts_of, rendered
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Document
 from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged
+from konik.sdk.values.codec.trust import TRUST, Trust
 from konik.sdk.values.narrowing import class_of, is_plain_dict
 from konik.sdk.values.records import is_record
 
@@ -80,7 +82,8 @@ def require_readable(value: object, declared: Any) -> None:
 
     Writing accepts any value that has a wire format. Reading it back is what compares it with its type.
     """
-    with setting(IS_PROBING, True), suppress(RecursionError, NameError):  # The conversion itself explains these.
+    # The conversion itself explains the suppressed errors.
+    with setting(IS_PROBING, True), setting(TRUST, Trust.NONE), suppress(RecursionError, NameError):
         shape = shape_of(declared, Dialect.VARIABLE)
         if shape.holds_envelope and not isinstance(value, VariableValue):
             shape.read(shape.write(value), exact=False)  # JSON cannot hold the bytes that a probe leaves in a record.
@@ -124,6 +127,18 @@ def from_value(value: VariableValue, wanted: Any = object) -> Any:
         raise ValueConversionError("the value is nested too deeply") from None
     except NameError as error:
         raise ValueConversionError(f"an annotation cannot be read: {error}") from error
+
+
+def revalidated(value: VariableValue, wanted: Any) -> Any:
+    """Like `from_value`, but the validators of a model can refuse it even if it is marked as final."""
+    with setting(TRUST, Trust.NONE):
+        return from_value(value, wanted)
+
+
+def as_argument(value: VariableValue, wanted: Any) -> Any:
+    """Like `from_value`, for a task. If the value has passed the validators of its models, they do not run again."""
+    with setting(TRUST, Trust.ALL if value.claim == VALIDATED else Trust.MARKED):
+        return from_value(value, wanted)
 
 
 def as_plain(value: VariableValue) -> Any:

@@ -25,7 +25,8 @@ from konik.sdk.values.annotations import is_alias, is_union, resolved
 from konik.sdk.values.codec.classes import CLASS_KEY, RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary
-from konik.sdk.values.codec.libraries import Delegated, LibraryWritten, RootModelShape
+from konik.sdk.values.codec.delegated import Delegated, declared_parts
+from konik.sdk.values.codec.libraries import LibraryWritten, RootModelShape
 from konik.sdk.values.codec.scalars import Scalar, has_escape
 from konik.sdk.values.codec.shape import Dialect, Document, Shape, walk
 from konik.sdk.values.codec.unions import Alternatives
@@ -160,7 +161,7 @@ def _may_have_own_parts(text: str, shape: Shape, library: str) -> bool:
 
 @lru_cache(_CACHED_MAX)
 def _has_own_types(root: Shape, library: str) -> bool:
-    shapes = walk(root, lambda shape: [shape.declared] if isinstance(shape, Delegated) else shape.parts())
+    shapes = walk(root, declared_parts)
     return any(_is_unknown_to_library(shape) or _is_foreign_record(shape, library) for shape in shapes)
 
 

@@ -22,6 +22,9 @@ from konik.sdk.values.narrowing import class_of, is_subclass
 
 MISSING = dataclasses.MISSING
 
+PYDANTIC_VALIDATION = "pydantic's validation"
+"""The `Record.validator` of a pydantic dataclass."""
+
 type JsonPath = tuple[str | int, ...]
 """The keys and indexes that lead to a part of a JSON document."""
 
@@ -166,7 +169,7 @@ def _dataclass(kind: Any) -> Record:
     fields = list(map(field, dataclasses.fields(kind)))
     hook = _hook(kind, "__post_init__") or _own_constructor(kind)
     if hasattr(kind, "__pydantic_validator__"):
-        hook = "pydantic's validation"
+        hook = PYDANTIC_VALIDATION
         fields = [_with_aliases(x, kind.__pydantic_fields__[x.name], kind.__pydantic_config__) for x in fields]
     is_changeable = kind.__setattr__ is object.__setattr__
     return Record(_by_name(fields), is_changeable, hook, options.frozen, options.eq, options.order)
@@ -259,6 +262,13 @@ def part_at(document: Any, path: JsonPath) -> Any:
             return MISSING
         document = document[step]
     return document
+
+
+def notes_in(annotation: Any) -> Iterator[object]:
+    """Yields the metadata of an annotation and of its arguments."""
+    yield from getattr(annotation, "__metadata__", ())
+    for argument in getattr(annotation, "__args__", ()):
+        yield from notes_in(argument)
 
 
 def _enum_values(annotation: Any) -> Any:

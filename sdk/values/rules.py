@@ -16,6 +16,7 @@ from konik.sdk.values.annotations import is_alias, is_secret_class, is_union, re
 from konik.sdk.values.codec.classes import FINAL_KEY
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, type_name
+from konik.sdk.values.codec.trust import TRUST, Trust
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import field_types, hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
@@ -76,7 +77,8 @@ def is_as_built(value: object, declared: Any, subject: str) -> bool:
             require(value, declared)
             return False
         shape = shape_of(declared, Dialect.VARIABLE)
-        with setting(IS_PROBING, holds_envelope(declared)):  # Nothing is uploaded or sealed.
+        # Nothing is uploaded or sealed.
+        with setting(IS_PROBING, holds_envelope(declared)), setting(TRUST, Trust.NONE):
             document = shape.write(value)
             problems = list(_problems(built := shape.read(document, exact=False), declared, "the value"))
             for problem in problems:

@@ -20,8 +20,8 @@ from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_por
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import FixedTuple
+from konik.sdk.values.codec.delegated import Delegated
 from konik.sdk.values.codec.enveloped import Enveloped
-from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
 from konik.sdk.values.codec.tags import UNSET, split

@@ -116,6 +116,7 @@ class Meter:
         "fuel",
         "granted",
         "has_hashed_records",
+        "has_made_record",
         "has_packed_values",
         "has_tags",
         "language",
@@ -155,6 +156,8 @@ class Meter:
         """Whether a commit has to look for them."""
         self.has_tags = False
         """Whether the codec has to look for tags in a document. Neither a result nor its fuel depends on this."""
+        self.has_made_record = False
+        """Whether the codec may have written a value of another class, such as a dict, as a record."""
         self.final_marks = FinalMarks.DROP
         self.requires_classes = False
         """Whether the codec refuses to write a value whose class the receiver could not restore."""

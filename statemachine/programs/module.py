@@ -50,9 +50,17 @@ class Expression:
     requires_zones: bool
     """See `Meter.requires_zones`."""
     final_marks: FinalMarks
+    claims_validity: bool
+    """Whether the value tells its reader that its models have passed their validators."""
 
 
-_FINAL_MARKS: Final = {"encode with marks": FinalMarks.KEEP, "encode as final": FinalMarks.ADD}
+_FINAL_MARKS: Final = {
+    "encode with marks": FinalMarks.KEEP,
+    "encode as final": FinalMarks.ADD,
+    "encode as valid": FinalMarks.KEEP,
+    "encode as final and valid": FinalMarks.ADD,
+}
+_CLAIMING: Final = ("encode as valid", "encode as final and valid")
 
 
 class Module:
@@ -134,7 +142,10 @@ class Module:
         marks = _FINAL_MARKS.get(node[0], FinalMarks.DROP)
         requires_zones = node[0] == "encode with zones"
         names = frozenset(linking.names)
-        return Expression(code, measure.frames, names, measure.cost, declared, requires_classes, requires_zones, marks)
+        claims = node[0] in _CLAIMING
+        return Expression(
+            code, measure.frames, names, measure.cost, declared, requires_classes, requires_zones, marks, claims
+        )
 
     def failure_classes(self, name: str, reported: Iterable[str]) -> tuple[str, ...]:
         """Returns the classes of a business error: the reported ones, and the module's for its name."""

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from konik.api.pb.node_run_pb2 import Failure, LogLine
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import VALIDATED
 from konik.statemachine import version
 from konik.statemachine.programs import failures, variable_types
 from konik.statemachine.programs.codec.messages import plain_message
@@ -306,7 +307,7 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     runtime.requires_zones = expression.requires_zones
     runtime.final_marks = expression.final_marks
     try:
-        return expression.type.encode(value, runtime)
+        return _with_claim(expression, value, runtime)
     except Raised as cause:
         if isinstance(cause, Unsendable) and version.UNSENDABLE_VALUES.is_in(runtime.language):
             cause.error.classes = BUILT_IN_ERRORS["UnsendableValue"]
@@ -315,6 +316,15 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
         runtime.requires_classes = False
         runtime.requires_zones = False
         runtime.final_marks = FinalMarks.DROP
+
+
+def _with_claim(expression: Expression, value: Value, meter: Meter) -> VariableValue:
+    """A record that the codec has made from a dict has not passed its validators, so its receiver runs them."""
+    meter.has_made_record = False
+    encoded = expression.type.encode(value, meter)
+    if expression.claims_validity and value is not None and not meter.has_made_record:
+        encoded.claim = VALIDATED
+    return encoded
 
 
 def heap_limit() -> LimitExceeded:

@@ -681,6 +681,8 @@ PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
 FINAL_RECORDS: Final = Change(9)
 """In this language version, a run marks the records that it sends to Python code, so no hook changes them twice."""
+SERIALIZED_FIELDS: Final = Change(9)
+"""In this language version, a model's field with a serializer keeps its own value in a tag, and stands for that."""
 MODEL_TEXTS: Final = Change(9)
 """In this language version, a pydantic field takes a padded number, and refuses most malformed strings as invalid."""
 INCOMPARABLE_BOUNDS: Final = Change(9)

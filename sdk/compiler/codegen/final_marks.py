@@ -1,4 +1,7 @@
-"""Finds the arguments whose records need the mark `$final`, because a hook would change them again on arrival."""
+"""Finds the arguments whose classes must not run their code on the value again when it arrives.
+
+A record with a hook gets the mark `$final`. The models of a task's argument are covered by the value's claim.
+"""
 
 from typing import Any
 
@@ -8,7 +11,8 @@ from konik.api.programs.special_methods import CONSTRUCTOR_HOOKS
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.checks.sent_values import needs_classes
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.language.validation import AutomaticValidation
+from konik.sdk.language.validation import AutomaticValidation, Validation
+from konik.sdk.values.records import PYDANTIC_VALIDATION
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import Described
 
@@ -16,14 +20,23 @@ from konik.sdk.values.type_tree import Described
 def encoding(node: Node, argument: ir.Argument, to: Translator) -> type[tree.EncodeWithMarks] | None:
     """Returns None if the argument needs no marks, or its reader may not know them."""
     changing = {id for id, entry in to.module.classes.items() if _has_changing_hook(entry, to)}
-    if not changing or not needs_classes(node, argument, to) or _is_for_person(node, argument):
+    validating = {id for id, entry in to.module.classes.items() if _is_validating_model(entry)}
+    if not (changing or validating) or not needs_classes(node, argument, to) or _is_for_person(node, argument):
         return None
     types = ModuleTypes(to.module.classes)
-    if changing.isdisjoint(Described.within(types.parse(argument.type), types.classes).classes):
-        return None
+    classes = Described.within(types.parse(argument.type), types.classes).classes
+    task = to.definitions.tasks.get(node.task.task_def_id.name)
+    is_claimed = task is not None and not isinstance(task, Validation) and not validating.isdisjoint(classes)
+    if changing.isdisjoint(classes):
+        return tree.EncodeAsValid if is_claimed else None
     # The hook may not have seen a value from outside yet, and a new mark would undo what it does.
-    is_arrival = isinstance(to.definitions.tasks.get(node.task.task_def_id.name), AutomaticValidation)
-    return tree.EncodeWithMarks if is_arrival else tree.EncodeAsFinal
+    if isinstance(task, AutomaticValidation):
+        return tree.EncodeWithMarks
+    return tree.EncodeAsFinalAndValid if is_claimed else tree.EncodeAsFinal
+
+
+def _is_validating_model(entry: dict[str, Any]) -> bool:
+    return "validator" in entry and (entry["library"] == "pydantic" or entry["validator"] == PYDANTIC_VALIDATION)
 
 
 def _has_changing_hook(entry: dict[str, Any], to: Translator) -> bool:

@@ -46,7 +46,7 @@ CLASS_KEY = "$class"
 """Names the class of an instance of a subclass, where the annotation names only its base class."""
 
 FINAL_KEY = "$final"
-"""Marks a value whose fields the constructor would change again, as one that hashes a password does."""
+"""Marks a value whose fields the constructor would change again, as one that hashes a password does. See `trust.py`."""
 
 OMITTED_FIELDS = ContextVar[dict[int, Field] | None]("omitted_fields", default=None)
 """Collects the fields whose factories have run because a document lacked them, by their `id`."""
@@ -188,10 +188,13 @@ class RecordShape(Shape):
     def _has_validator(self) -> bool:
         return record_of(self.kind).validator is not None
 
+    @property
+    def _in_json(self) -> Shape:
+        return self.compile(self.annotation, Dialect.JSON) if self.is_native else self
+
     def would_change(self, value: Any) -> bool:
         """Whether making the value again from its own fields gives other fields."""
-        shape = self.compile(self.annotation, Dialect.JSON) if self.is_native else self
-        assert isinstance(shape, RecordShape)
+        shape = self._in_json
         probing = IS_PROBING.set(True)
         try:
             document = shape.dump(value)
@@ -225,6 +228,9 @@ class RecordShape(Shape):
                 return added.read(document, exact)
         if FINAL_KEY in document:
             return self._read_final({key: item for key, item in document.items() if key != FINAL_KEY}, exact)
+        return self._read_fields(document, exact)
+
+    def _read_fields(self, document: Mapping[str, Document], exact: bool) -> Any:
         is_other_class = self.tag and any(as_set(document.get(key, value)) != value for key, value in self.tag.items())
         if is_other_class or (exact and self.distance(document) != (0, 0)):
             raise ValueConversionError(f"{self.name} is expected, and this dict has other fields")
@@ -252,7 +258,7 @@ class RecordShape(Shape):
         for slot, item in self._given(document):
             shape, name = slot.shape, slot.field.name
             # Two envelopes of one value differ, so they cannot be compared.
-            if shape.is_decoded and (shape.holds_envelope or shape.write(getattr(made, name)) != item):
+            if shape.holds_envelope or shape.write(getattr(made, name)) != item:
                 _assign(made, name, self._read_field(slot, item, exact))
         return made
 

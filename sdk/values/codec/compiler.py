@@ -26,6 +26,7 @@ from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.unions import Alternatives
+from konik.sdk.values.codec.validated import ValidatedShape
 from konik.sdk.values.codec.wrappers import Alias, Foreign, Remarked, Unsupported, subclass_shape
 from konik.sdk.values.markers import FileContent, marking_in
 from konik.sdk.values.narrowing import class_of, is_subclass
@@ -116,7 +117,7 @@ def _literal(values: tuple[Any, ...], dialect: Dialect) -> Shape:
 
 def _class(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
     if kind in STRUCTS:
-        return RecordShape(annotation, dialect, shape_of)
+        return _record_shape(kind)(annotation, dialect, shape_of)
     # Inside their own classes, pydantic and msgspec decide how the types that they know are written.
     converter = converter_of(kind)
     built_in = _built_in(annotation, kind, dialect) if converter is None or dialect.is_library else None
@@ -126,6 +127,11 @@ def _class(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
         return built_in
     carrier = shape_of(converter.carrier, dialect)
     return Foreign(annotation, carrier, converter.write, converter.read, "the converter")
+
+
+def _record_shape(kind: type) -> type[RecordShape]:
+    is_validated = library_of(kind) == "dataclasses" and "__pydantic_validator__" in vars(kind)
+    return ValidatedShape if is_validated else RecordShape
 
 
 def _built_in(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
@@ -140,7 +146,7 @@ def _built_in(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
         is_foreign = dialect is Dialect.PYDANTIC and not has_plain_values(kind)
         return None if is_foreign else Enumeration(kind, dialect, shape_of)
     if (library := library_of(kind)) is not None:
-        return (NamedTupleShape if library == "namedtuple" else RecordShape)(annotation, dialect, shape_of)
+        return (NamedTupleShape if library == "namedtuple" else _record_shape(kind))(annotation, dialect, shape_of)
     if is_subclass(kind, dict) and hasattr(kind, "__required_keys__"):
         return TypedDictionary(annotation, dialect, shape_of)
     collection = _collection(annotation, _CONCRETE.get(kind, kind), dialect)

@@ -3,12 +3,14 @@
 from collections.abc import Iterable
 from typing import Any, TypedDict, override
 
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.enclosure import content_of, enclose, is_file_envelope, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
 from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
 from konik.sdk.values.codec.tags import untagged
+from konik.sdk.values.codec.trust import TRUST, Trust
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.markers import MARKINGS, Marking
 
@@ -52,7 +54,7 @@ class Enveloped(Converted):
         """Reads the content as its receiver will, because the cluster cannot check its type."""
         is_scalar = type(document) in (bytes, str)
         try:
-            self.content.read(
+            self._read_content(
                 document if is_scalar else document_of(message_of(document, is_in_struct=False), with_tags=True), False
             )
         except ValueConversionError as error:
@@ -61,7 +63,12 @@ class Enveloped(Converted):
 
     @override
     def read(self, document: Document, exact: bool) -> Any:
-        return self.content.read(document if IS_PROBING.get() else self._open(document), exact)
+        return self._read_content(document if IS_PROBING.get() else self._open(document), exact)
+
+    def _read_content(self, document: Document, exact: bool) -> Any:
+        """No step may have checked the content, and the cluster has not seen its marks."""
+        with setting(TRUST, Trust.NONE):
+            return self.content.read(document, exact)
 
     def _open(self, document: Document) -> Document:
         document = untagged(document)

@@ -135,12 +135,12 @@ class Shape(ABC):
 
     @cached_property
     def holds_sealed(self) -> bool:
-        return any(shape.is_sealed for shape in walk(self, _readable_parts))
+        return any(shape.is_sealed for shape in walk(self, readable_parts))
 
     @cached_property
     def holds_envelope(self) -> bool:
         """Whether it or a part of it is `Stored` or `Sealed`."""
-        return any(shape.is_envelope for shape in walk(self, _readable_parts))
+        return any(shape.is_envelope for shape in walk(self, readable_parts))
 
     @abstractmethod
     def dump(self, value: Any) -> Document:
@@ -191,7 +191,7 @@ class Shape(ABC):
         return ValueConversionError(f"{self.name} is expected, and this {type_name(type(document))} is not a valid one")
 
 
-def _readable_parts(shape: Shape) -> Iterable[Shape]:
+def readable_parts(shape: Shape) -> Iterable[Shape]:
     try:
         return shape.parts()
     except NameError:  # A class that cannot be read cannot be sent either.

@@ -12,6 +12,7 @@ The tags are JSON, each with its position, name and detail: `[[0,"maxlen",2],[3,
 * `maxlen` has a deque's bound.
 * `fold` has 1, `tzname` the name of a `timezone`, and `zone` the key of a `time`'s `ZoneInfo`.
 * `key`, on the item of a dict, says whether its key is JSON text, and has the key's own tags.
+* `value`, on what a serializer of pydantic has written, has the value itself. `delegated.py` has its format.
 * `each` stands for many equal tags. `api/programs/tag_groups.py` has its format.
 * `unset` travels as a bit of `VariableValue.unset`, and marks a field outside `model_fields_set`. Migrations ignore it.
 

@@ -23,6 +23,9 @@ UNSET: Final = "unset"
 CLASS: Final = "class"
 """The tag of a value whose class its type does not name, such as a Decimal in a plain dict."""
 
+VALUE: Final = "value"
+"""The tag of what a serializer has written for a model's field. `sdk/values/codec/delegated.py` has its format."""
+
 _TAG_COST: Final = 15
 _MEMBER_COST: Final = 2
 _TAGS_PER_PART_MAX: Final = 16
@@ -60,6 +63,13 @@ def member_tag(document: Tagged, meter: Meter) -> enum_tags.MemberTag | None:
     """Returns the tag of an enum's member, or None for any other tag."""
     is_member = document.name == CLASS and type(document.document) in (str, int)
     return enum_tags.parse(document.detail) if is_member and version.TRAVELLING_ENUMS.is_in(meter.language) else None
+
+
+def has_own_value(document: Any, meter: Meter) -> bool:
+    """Whether the tag VALUE has another document than the tagged one."""
+    if type(document) is not Tagged or document.name != VALUE or not version.SERIALIZED_FIELDS.is_in(meter.language):
+        return False
+    return type(document.detail) is list and len(document.detail) == 2
 
 
 def as_unset(document: Any, meter: Meter) -> Tagged:

@@ -11,10 +11,12 @@ from konik.statemachine.programs.codec.messages import Document, RunIdDocument, 
 from konik.statemachine.programs.codec.scalars import SCALAR_TYPES
 from konik.statemachine.programs.codec.tags import (
     CLASS,
+    VALUE,
     Tagged,
     Tags,
     bare,
     class_name,
+    has_own_value,
     join,
     member_tag,
     split,
@@ -27,6 +29,7 @@ from konik.statemachine.programs.codec.wire_type import (
     LIBRARY,
     MARKED,
     NATIVE,
+    PYDANTIC,
     VARIABLE,
     Dialect,
     Tolerance,
@@ -40,7 +43,7 @@ from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values import members, paths
 from konik.statemachine.programs.values.classes import Classes, EnumMember
-from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, type_name
+from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, plain, type_name
 from konik.statemachine.programs.values.mappings import Counter, Dict
 from konik.statemachine.programs.values.packed import Packable, Packed
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN
@@ -62,6 +65,7 @@ class OpaqueType(WireType):
 
     @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        is_present = has_own_value(document, meter)  # A serializer may write null for any value.
         document, tags = split(document, meter)
         is_plain = document is not None and type(document) is not dict
         # A `Stored` or `Sealed` value is always a dict. Refusing a plain value here lets the error name that type.
@@ -69,7 +73,7 @@ class OpaqueType(WireType):
             raise self.misfit(document, meter)
         meter.enter()
         carried = self.carrier.read(document, meter, dialect, tolerance)
-        value = None if carried is None else self.wrap(carried, meter, tags)
+        value = None if carried is None and not is_present else self.wrap(carried, meter, tags)
         meter.leave()
         return value
 
@@ -88,6 +92,18 @@ class OpaqueType(WireType):
     @override
     def owns(self, value: Value) -> bool:
         return type(value) is Opaque
+
+    @override
+    def write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
+        """A value that the workflow has assigned to a model's field has not passed the field's serializer."""
+        document = super().write(value, meter, dialect)
+        is_assigned = (
+            value is not None and not self.owns(value) and dialect == PYDANTIC and self.carrier is self.untyped
+        )
+        if not is_assigned or not version.SERIALIZED_FIELDS.is_in(meter.language):
+            return document
+        own, tags = split(self.write_undeclared(plain(meter, value), meter, JSON), meter)
+        return tagged(document, VALUE, [own, tags], meter)
 
     @override
     def dump(self, value: Opaque | None, meter: Meter, dialect: Dialect) -> Document:

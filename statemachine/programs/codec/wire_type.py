@@ -22,11 +22,11 @@ from konik.statemachine.programs.codec.messages import (
     document_of,
     message_of,
 )
-from konik.statemachine.programs.codec.tags import Tagged, bare, is_unset
+from konik.statemachine.programs.codec.tags import Tagged, bare, has_own_value, is_unset, join
 from konik.statemachine.programs.errors import Raised, Unsendable, type_error, value_error
 from konik.statemachine.programs.meter import FinalMarks, Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values.kinds import Opaque, plain
+from konik.statemachine.programs.values.kinds import Opaque, Record, plain
 from konik.statemachine.programs.values.packed import (
     COPIED_PER_UNIT,
     JSON_PER_UNIT,
@@ -209,9 +209,19 @@ class WireType(ABC):
                 refuse_envelope(value)
             meter.enter()
             document = self.write_undeclared(plain(meter, value), meter, dialect)
-            value = self.read_whole(as_received(document), meter, dialect)
+            value = self._read_undeclared(as_received(document), meter, dialect)
             meter.leave()
         return self.dump(value, meter, dialect)
+
+    def _read_undeclared(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
+        """A model's field with a serializer stands for its value, and not for the serializer's output."""
+        if has_own_value(document, meter):
+            compact(document.detail, meter)  # This charges for its size.
+            document = join(*document.detail, meter)
+            dialect = JSON
+        value = self.read_whole(document, meter, dialect)
+        meter.has_made_record |= type(value) is Record or type(bare(document)) in (dict, list)
+        return value
 
     def write_undeclared(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         """Writes a value by its own class, for this type to read. Its records and enums therefore lose nothing."""
