@@ -27,6 +27,16 @@ def require_event(given: object) -> None:
         raise WorkflowError(f"{abridged(repr(given))} is not an Event. Pass the object that Event(name, type) returns")
 
 
+NO_KEY = "the key of the event {} is None, which would join unrelated runs. Pass a value that identifies one"
+
+
+def key_text(event: Any, key: object) -> str:
+    """Returns an event's key as a string. Raises TypeError for None."""
+    if key is None:
+        raise TypeError(NO_KEY.format(event.name))
+    return str(key)
+
+
 class _NoContent:
     @override
     def __repr__(self) -> str:

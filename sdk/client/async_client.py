@@ -27,7 +27,7 @@ from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTa
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
-from konik.sdk.arguments import NO_CONTENT, content_for, require_event, require_incident, require_workflow
+from konik.sdk.arguments import NO_CONTENT, content_for, key_text, require_event, require_incident, require_workflow
 from konik.sdk.client import (
     answers,
     changes,
@@ -513,19 +513,20 @@ class Client(Connection):
 
         Raises AlreadyExists if the key has an event that no run has taken. An event with a queue goes to one run, and
         raises ResourceExhausted if the key's queue is full. Raises FailedPrecondition if only `@interrupt` handlers
-        take the event, or if it doubles one that a run has taken; see `Event`.
+        take the event, or if the wait for its key has just ended; see `Event`. Raises TypeError if the key is None.
 
         A further call with the same key and `id` does nothing, for as long as the event waits or the run that has taken
-        it keeps that step or its id. Pass the id of a webhook that may be repeated.
+        it keeps that step or its id. With other plain content, it raises FailedPrecondition.
 
         With `needs_receiver`, it stores nothing and raises FailedPrecondition unless a run waits for the key now.
         """
         content = content_for(event, content)
         require_event(event)
+        text = key_text(event, key)
         value = await owners.for_key(
-            self, event.name, str(key), lambda: rules.sent(content, event.content, f"the event {event.name}")
+            self, event.name, text, lambda: rules.sent(content, event.content, f"the event {event.name}")
         )
-        await self.put_correlated_event(str(key), event.name, value, guid=id, needs_receiver=needs_receiver)
+        await self.put_correlated_event(text, event.name, value, guid=id, needs_receiver=needs_receiver)
 
     @overload
     async def interrupt(self, run: Run[Any] | str, event: Event[None], *, needs_receiver: bool = False) -> None: ...

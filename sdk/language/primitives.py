@@ -13,7 +13,7 @@ from uuid import uuid4
 from weakref import WeakValueDictionary
 
 from konik.api.programs.steps.forms import SEATS
-from konik.sdk.arguments import NO_CONTENT, content_for
+from konik.sdk.arguments import NO_CONTENT, content_for, key_text
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.forms import Answer, Assignment, Escalation, form_name
@@ -73,9 +73,12 @@ class Event[T]:
     With `queue`, up to that many events wait for each key, and each goes to exactly one `wait`, in the order in which
     they were sent. An event that no run has taken within `expires` is deleted.
 
-    For a day after a run has taken an event, a further one with its key is refused unless a live run can take it.
-    With `before_run=True` or a `queue`, it is kept for a later run. With `before_run=False`, a run drops the events
-    that were sent before it started. That needs a `queue`.
+    For a day after a wait has ended, an event with its key is refused unless a live run can take it. After that, and
+    while the run of that wait is kept, the event is late: only a run that started before it takes it, and it becomes an
+    incident after a day. With `before_run=True` or a `queue`, it is kept for a later run instead. With
+    `before_run=False`, a run drops the events that were sent before it started. That needs a `queue`.
+
+    A key is converted with `str`. None is no key, and raises TypeError.
     """
 
     @overload
@@ -124,7 +127,7 @@ class Event[T]:
         """Waits for the event with this key and returns its content. Raises TimeoutError after `timeout`."""
         rehearsal.refuse_in_task("Event.wait()", _MOVE)
         late = NotInTime(f"{self.name} did not arrive in time")
-        content: T = rehearsal.take_event(self.name, timeout, late, str(key))
+        content: T = rehearsal.take_event(self.name, timeout, late, key_text(self, key))
         return content
 
     @overload
@@ -138,7 +141,7 @@ class Event[T]:
         """
         content = content_for(self, content)
         rehearsal.refuse_in_task("Event.send()", "Use client.send(), or send it in the workflow")
-        rehearsal.send(rehearsal.Address(self.name, str(key), is_run=False), content)
+        rehearsal.send(rehearsal.Address(self.name, key_text(self, key), is_run=False), content)
 
     @overload
     def interrupt(self: Event[None], run: str, *, needs_receiver: bool = False) -> None: ...

@@ -590,7 +590,7 @@ class Translator:
         if isinstance(operand, Known) or ir.is_literal(operand.code) or ir.is_lambda(operand.code):
             return operand
         temporary = self.temporary(operand.type, is_lasting)
-        temporary.is_annotated = _has_certain_type(operand)
+        temporary.is_annotated = has_certain_type(operand)
         self.assign(temporary, operand.code)
         return Computed(temporary, operand.type, is_unvalidated=operand.is_unvalidated)
 
@@ -684,7 +684,7 @@ class Translator:
         """Refuses a value that cannot have the wanted type. An inferred type is left for the run to check."""
         if (problem := mismatch(type_of(operand), wanted or Any)) is not None:
             raise self.refuse(node, f"{subject} {problem}")
-        if _has_certain_type(operand) and conflicts(type_of(operand), wanted):
+        if has_certain_type(operand) and conflicts(type_of(operand), wanted):
             problem = f"must have the type {named(wanted)}, but this value has the type {named(type_of(operand))}"
             raise self.refuse(node, f"{subject} {problem}. Convert the value, or correct the annotation")
 
@@ -745,7 +745,7 @@ class Translator:
         step.arguments.append(ir.Argument(field, code, type, maskable, refusal))
 
 
-def _has_certain_type(operand: Operand) -> bool:
+def has_certain_type(operand: Operand) -> bool:
     if isinstance(operand, Known):
         return True
     match ir.built(operand.code):

@@ -41,7 +41,9 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     if isinstance(size := given["up_to"], Known) and isinstance(size.value, int) and size.value < 1:
         raise to.refuse(node, UP_TO_ERROR)
     to.raise_if(tree.Compare("<", up_to := to.code(given["up_to"], node), 1), ValueError, UP_TO_ERROR, node)
-    key, batch = to.save(Computed(ir.call("str", to.code(given["key"], node)), str)), to.temporary()
+    key = waits.checked_key(event, given["key"], node, to)
+    key = to.save(Computed(ir.call("str", to.code(key, node)), str))
+    batch = to.temporary()
     to.assign(batch, tree.ListDisplay([to.code(waits.take_event(event, key, given["timeout"], node, to)[1], node)]))
     end, until = to.temporary(), to.temporary()
     to.assign(end, _due(given["within"], node, to))

@@ -17,9 +17,10 @@ from konik.sdk.values import schema
 
 def send(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.send, node, to)
+    checked = waits.checked_key(event, given["key"], node, to)
     step = _step(event, given["content"], given["needs_receiver"], node, to)
     shown = "searches show the key of an event, and this one is masked. Use another key, or write reveal(…)"
-    key = ir.call("str", to.code(given["key"], node))
+    key = ir.call("str", to.code(checked, node))
     to.argument(step, step.node.send_event.correlation_key, key, "str", unless_masked=shown)
     return NONE
 

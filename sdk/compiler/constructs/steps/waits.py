@@ -14,6 +14,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.values_pb2 import ReturnType
 from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
 from konik.api.programs import tree
+from konik.sdk.arguments import NO_KEY
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_for_step, bind_syntax
@@ -21,11 +22,11 @@ from konik.sdk.compiler.constructs.steps import arrivals, tasks
 from konik.sdk.compiler.constructs.steps.deadlines import due, is_duration
 from konik.sdk.compiler.translation.asyncio_objects import Future
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
-from konik.sdk.compiler.translation.translator import Translator, expression
-from konik.sdk.compiler.types import Annotation
+from konik.sdk.compiler.translation.translator import Translator, expression, has_certain_type
+from konik.sdk.compiler.types import Annotation, class_of
 from konik.sdk.errors import TaskSignatureError, WorkflowError
 from konik.sdk.language import primitives
-from konik.sdk.values import rules, schema
+from konik.sdk.values import annotations, rules, schema
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.typedefs import type_definition
@@ -169,11 +170,29 @@ def _declaration(event: primitives.Event[Any]) -> str:
     return f"Event({', '.join(parts)})"
 
 
+def checked_key(event: primitives.Event[Any], key: Operand, node: ast.AST, to: Translator) -> Operand:
+    """Refuses None as a key, and makes the run raise if only the run can know."""
+    problem = NO_KEY.format(event.name)
+    if is_none(key):
+        raise to.refuse(node, problem)
+    if isinstance(key, Known) or _excludes_none(key):
+        return key
+    key = to.save(key)
+    to.raise_if(tree.Compare("is", to.code(key, node), None), TypeError, problem, node)
+    return key
+
+
+def _excludes_none(key: Computed) -> bool:
+    """An inferred type leaves None out, so only a declared one counts."""
+    return has_certain_type(key) and class_of(key.type) is not None and not annotations.may_be_none(key.type)
+
+
 def wait_for_event(event: primitives.Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.wait, node, to)
     if event.content is NoneType:
         warn_if_used(node, _CATCH_TIMEOUT, to)
-    key, timeout = given["key"], given["timeout"]
+    key = checked_key(event, given["key"], node, to)
+    timeout = given["timeout"]
     if not rules.needing_python(event.content):
         return take_event(event, key, timeout, node, to)[1]
     key = to.save(key)
