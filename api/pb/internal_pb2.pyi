@@ -294,7 +294,7 @@ class TakenEvent(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taker: _Optional[str] = ..., taken_by: _Optional[str] = ..., is_unanswered: _Optional[bool] = ..., is_kept: _Optional[bool] = ..., ended_ms: _Optional[int] = ..., is_key_masked: _Optional[bool] = ...) -> None: ...
 
 class KeyGuard(_message.Message):
-    __slots__ = ("until_ms", "guid", "takers", "taken_arrival", "taken_by", "timer_ms", "kept_waits", "ended_ms", "is_key_masked")
+    __slots__ = ("until_ms", "guid", "takers", "taken_arrival", "taken_by", "timer_ms", "kept_waits", "ended_ms", "is_key_masked", "digest")
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKERS_FIELD_NUMBER: _ClassVar[int]
@@ -304,6 +304,7 @@ class KeyGuard(_message.Message):
     KEPT_WAITS_FIELD_NUMBER: _ClassVar[int]
     ENDED_MS_FIELD_NUMBER: _ClassVar[int]
     IS_KEY_MASKED_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
     until_ms: int
     guid: str
     takers: _containers.RepeatedScalarFieldContainer[str]
@@ -313,7 +314,8 @@ class KeyGuard(_message.Message):
     kept_waits: int
     ended_ms: int
     is_key_masked: bool
-    def __init__(self, until_ms: _Optional[int] = ..., guid: _Optional[str] = ..., takers: _Optional[_Iterable[str]] = ..., taken_arrival: _Optional[bytes] = ..., taken_by: _Optional[str] = ..., timer_ms: _Optional[int] = ..., kept_waits: _Optional[int] = ..., ended_ms: _Optional[int] = ..., is_key_masked: _Optional[bool] = ...) -> None: ...
+    digest: bytes
+    def __init__(self, until_ms: _Optional[int] = ..., guid: _Optional[str] = ..., takers: _Optional[_Iterable[str]] = ..., taken_arrival: _Optional[bytes] = ..., taken_by: _Optional[str] = ..., timer_ms: _Optional[int] = ..., kept_waits: _Optional[int] = ..., ended_ms: _Optional[int] = ..., is_key_masked: _Optional[bool] = ..., digest: _Optional[bytes] = ...) -> None: ...
 
 class LateEventRef(_message.Message):
     __slots__ = ("id", "arrival")

@@ -117,12 +117,14 @@ class PutWebhookRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., signature: _Optional[str] = ..., routes: _Optional[_Iterable[_Union[WebhookRoute, _Mapping]]] = ..., unless_known: _Optional[bool] = ...) -> None: ...
 
 class DeleteWebhookRequest(_message.Message):
-    __slots__ = ("name", "event")
+    __slots__ = ("name", "event", "force")
     NAME_FIELD_NUMBER: _ClassVar[int]
     EVENT_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
     name: str
     event: str
-    def __init__(self, name: _Optional[str] = ..., event: _Optional[str] = ...) -> None: ...
+    force: bool
+    def __init__(self, name: _Optional[str] = ..., event: _Optional[str] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class ListWebhooksRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "name", "with_selections", "failed_at")

@@ -684,6 +684,7 @@ export interface DeleteUserTaskRunCommentRequest {
 export interface DeleteWebhookRequest {
   name?: string;
   event?: string;
+  force?: boolean;
 }
 
 export interface DeleteWfRunRequest {

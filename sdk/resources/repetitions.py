@@ -1,7 +1,7 @@
 """Warns if a call repeats an id with other values, which the cluster then ignores, and of other surprises at a start.
 
-It is no error, because a repeated call may well carry a later timestamp. Equal `Stored` or `Sealed` values have
-different envelopes, so they give no warning.
+For inputs it is no error, because a repeated call may well carry a later timestamp. The cluster refuses other plain
+content of a declared event itself. Equal `Stored` or `Sealed` values have different envelopes, so they give no warning.
 """
 
 from konik.api.pb.external_event_pb2 import ExternalEvent

@@ -17,6 +17,7 @@ from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
+from konik.statemachine.commands import repetitions
 from konik.statemachine.commands.definitions import declared_events
 from konik.statemachine.commands.repetitions import content_digest
 from konik.statemachine.context import Context
@@ -75,7 +76,8 @@ def put_external_event(
         raise invalid("wf_run_id is missing")
     if ancestors(request.wf_run_id) > limits.WF_RUN_ID_ANCESTORS_MAX:
         raise invalid(f"a WfRunId has {limits.WF_RUN_ID_ANCESTORS_MAX} ancestors at most")
-    if context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id)) is not None:
+    if (first := context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id))) is not None:
+        _require_same(context, first, request.content)
         raise already_exists(f"there is an ExternalEvent {event_def.id.name} with guid {event.id.guid} already")
     wf_runs.refuse_erased(context.load(WF_RUNS, wf_run_key(context.tenant, request.wf_run_id)))
     event.content.CopyFrom(_content(context, event_def, request.content))
@@ -114,8 +116,8 @@ def put_correlated_event(
 ) -> CorrelatedEvent:
     """Stores an event under a correlation key, and forwards it to every NodeRun that waits for that key.
 
-    If its definition has a queue, it joins the key's queue instead. An event whose guid the key knows is only returned.
-    `may_refuse` is as in `put_external_event`.
+    If its definition has a queue, it joins the key's queue instead. An event whose guid the key knows is only returned,
+    or refused for other content. `may_refuse` is as in `put_external_event`.
     """
     id = uuid_keys.of_request(
         context, CorrelatedEventId(key=request.key, external_event_def_id=request.external_event_def_id)
@@ -132,12 +134,13 @@ def put_correlated_event(
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
     event.content.CopyFrom(_content(context, event_def, request.content))
     set_timestamp(event.created_at, context.now_ms)
-    digest = content_digest(context, event_def, event.content) if event.guid else b""
-    if (known := guids.digest_of(context, event.id, event.guid)) is not None:
-        event.repeated, event.content_differs = True, bool(known and digest) and known != digest
-        return visible(event)
-    if key_guards.has_taken(context, event):
+    digest = _keyed_digest(context, event_def, event)
+    if (known := guids.digest_of(context, event.id, event.guid)) is None:
+        known = key_guards.digest_of_taken(context, event)
+    if known is not None:
+        repetitions.require_same(event_def.id.name, event.guid, known, digest)
         event.repeated = True
+        event.content_differs = len(known) == len(digest) and known != digest
         return visible(event)
     if request.needs_receiver:
         receivers.require_waiter(context, event.id)
@@ -171,6 +174,29 @@ def put_correlated_event(
         timers.start(context, due, event_key, timer)
     correlation.forward(context, event)
     return visible(deepcopy(event))
+
+
+def _keyed_digest(context: Context, event_def: ExternalEventDef, event: CorrelatedEvent) -> bytes:
+    """Returns what a repetition is compared with. Only a client chooses both the id and the content of an event."""
+    if not event.guid:
+        return b""
+    if not repetitions.refuses_other_content(context, event_def):
+        return content_digest(context, event_def, event.content)
+    if event.HasField("delivery") or event.sending_run:
+        return b""
+    return repetitions.plain_digest(context, event_def, event.content)
+
+
+def _require_same(context: Context, first: ExternalEvent, sent: VariableValue) -> None:
+    """Raises FAILED_PRECONDITION if a request has the id of a run's stored event, and other plain content."""
+    name = first.id.external_event_def_id.name
+    if not version.REUSED_EVENT_IDS.is_active(context.txn) or not first.HasField("content"):  # It was erased.
+        return
+    event_def = context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))
+    if event_def is not None and repetitions.refuses_other_content(context, event_def):
+        known = repetitions.plain_digest(context, event_def, first.content)
+        repeated = repetitions.plain_digest(context, event_def, _content(context, event_def, sent))
+        repetitions.require_same(name, first.id.guid, known, repeated)
 
 
 def _gives_way(context: Context, stored: CorrelatedEvent, event: CorrelatedEvent) -> bool:
@@ -300,7 +326,8 @@ def put_request(context: Context, request: PutRequestRequest) -> StoredAnswer:
     if request.HasField("guid"):
         event.guid = request.guid
         id = ExternalEventId(wf_run_id=run.wf_run.id, external_event_def_id=definition, guid=request.guid)
-        if context.load(EXTERNAL_EVENTS, key := external_event_key(context.tenant, id)) is not None:
+        if (first := context.load(EXTERNAL_EVENTS, key := external_event_key(context.tenant, id))) is not None:
+            _require_same(context, first, request.content)
             return StoredAnswer(EXTERNAL_EVENTS, key)
     _require_handler(run, definition.name)
     return put_external_event(context, event)
@@ -366,6 +393,8 @@ def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None
     """
     name, id = request.event_def_id.name, run.wf_run.id
     run.context.require((ACL_EXTERNAL_EVENT, RUN), name)
+    if (first := _delivered_start_event(run, request)) is not None:
+        _require_same(run.context, first, request.event_content)
     if repeats_start_event(run, request):
         return None
     if not receivers.takes(run.plan, name):

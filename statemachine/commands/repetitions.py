@@ -1,22 +1,67 @@
 """Compares a request that repeats an id with the first one, so that its caller learns of the values that are ignored.
 
+A declared event with other plain content is refused. Otherwise the answer only says what differs.
 Masked values are never compared, because the answer would confirm a guess.
 """
 
+import json
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from hashlib import blake2b
+from typing import Final
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.context import Context
+from konik.statemachine.programs.codec.records import FINAL_KEY
 from konik.statemachine.queries.shared.masks import visible
-from konik.statemachine.rejection import Rejection
+from konik.statemachine.rejection import Code, RefusalTag, Rejection
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part
+from konik.statemachine.values import work
+from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import without_unset
+
+_PLAIN_DIGEST_BYTES: Final = 12
+"""Differs from the length of a `content_digest`, which a key stores in the same place."""
+_MARKS: Final = tuple(f'"{key}"'.encode() for key in ("$stored", "$sealed", "$stored+sealed", FINAL_KEY))
+
+
+def refuses_other_content(context: Context, event_def: ExternalEventDef) -> bool:
+    return event_def.HasField("declared") and version.REUSED_EVENT_IDS.is_active(context.txn)
+
+
+def is_compared(context: Context, event_def: ExternalEventDef, content: VariableValue) -> bool:
+    """Returns whether this is a sender's plain content, which an honest repetition cannot change.
+
+    Equal `Stored` or `Sealed` values have different envelopes, and a class's code can build another value each time.
+    """
+    if event_def.type_information.return_type.masked or content.claim:
+        return False
+    raw = content.SerializeToString(deterministic=True)
+    return not any(mark in raw for mark in _MARKS)
+
+
+def plain_digest(context: Context, event_def: ExternalEventDef, content: VariableValue) -> bytes:
+    """Returns a digest in which the order of an object's members does not count. It is empty if nothing is compared."""
+    if not is_compared(context, event_def, content):
+        return b""
+    shown = visible(deepcopy(without_unset(content)))
+    if text := shown.json_obj or shown.json_arr:
+        context.spend(len(text) // work.STORED_BYTES_PER_UNIT)
+        raw = json.dumps(json_text.parse_stored(text), sort_keys=True).encode()
+    else:
+        raw = shown.SerializeToString(deterministic=True)
+    return blake2b(raw, digest_size=_PLAIN_DIGEST_BYTES).digest()
+
+
+def require_same(event: str, id: str, first: bytes, repeated: bytes) -> None:
+    """Raises FAILED_PRECONDITION if both are plain digests, and differ."""
+    if len(first) == len(repeated) == _PLAIN_DIGEST_BYTES and first != repeated:
+        message = f"{event} was already sent with the id {id} and other content, so this one is refused. Use another id"
+        raise Rejection(Code.FAILED_PRECONDITION, message, body=RefusalTag.REUSED_KEY.value)
 
 
 def content_digest(context: Context, event_def: ExternalEventDef, content: VariableValue) -> bytes:

@@ -548,6 +548,9 @@ WEBHOOK_DECLARATIONS_KEPT = 500
 NEWER_RUNS_CHECKED_MAX = 20
 """The newest runs that a correlation key looks at before it refuses a doubled event."""
 
+WAITING_RUNS_CHECKED_MAX = 100
+"""The live runs that the deletion of a webhook's route looks at. Any further one counts as waiting."""
+
 KEY_TAKERS_MAX = 16
 """The live runs that a correlation key remembers as having taken its events."""
 

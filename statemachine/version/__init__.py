@@ -625,6 +625,10 @@ PLAIN_REGISTRATION: Final = Change(9)
 """A WfSpec without a fingerprint becomes the current version, as on LittleHorse, even if it repeats an earlier one."""
 LATE_EVENTS: Final = Change(9)
 """In this language version, a wait that ends in any way guards its key, and a later event can become an incident."""
+REUSED_EVENT_IDS: Final = Change(9)
+"""A declared event that repeats an id with other plain content is refused."""
+GUARDED_ROUTES: Final = Change(9)
+"""The last route of webhooks to an event is not deleted while a live run may wait for that event."""
 QUICK_CONVERSIONS: Final = Change(9)
 """The conversion of a delivery counts no work for the parts that its type does not describe."""
 WEBHOOK_EXCERPTS: Final = Change(9)

@@ -343,7 +343,12 @@ def check_incidents(view: MemoryView) -> None:
     }
     counted = Counter({key[:-1]: run.threads_held for key, run in objects(view, WF_RUNS)})
     assert counted == Counter(key[: keys.end_of_wf_run(key)] for key, _ in holding), "held threads are miscounted"
-    assert causes.keys() - may_be_stuck == failed | retrying | compensations | holders
+    late = {
+        key[:-1] + keys.PART_INCIDENT_CAUSE
+        for key, _ in _table(view, keys.WF_RUN)
+        if _part(key) == keys.PART_LATE_EVENT
+    }
+    assert causes.keys() - may_be_stuck == failed | retrying | compensations | holders | late
 
 
 OWN_TABLES: dict[Table[Message], bytes] = {

@@ -8,7 +8,19 @@ from typing import Annotated
 
 import pytest
 
-from konik.sdk import Event, Request, StreamError, Var, WorkflowError, WorkflowEvent, ask, interrupt, sleep, workflow
+from konik.sdk import (
+    Event,
+    FailedPrecondition,
+    Request,
+    StreamError,
+    Var,
+    WorkflowError,
+    WorkflowEvent,
+    ask,
+    interrupt,
+    sleep,
+    workflow,
+)
 from konik.testing import Cluster
 
 
@@ -77,7 +89,7 @@ def test_a_start_that_uses_a_run_names_the_arguments_that_it_ignores(cluster, ca
 
 
 @pytest.mark.parametrize("route", ["waiting", "taken", "start", "request"])
-def test_an_id_that_is_repeated_with_other_content_is_reported(cluster, caplog, route):
+def test_an_id_that_is_repeated_with_other_content_is_refused(cluster, caplog, route):
     start = buy.options(id="a", if_exists="use")
     run = cluster.start(start, ORDER)
 
@@ -92,8 +104,8 @@ def test_an_id_that_is_repeated_with_other_content_is_reported(cluster, caplog, 
     send(5)
     send(5)
     assert not caplog.text
-    send(5000)
-    assert "with other content" in caplog.text
+    with pytest.raises(FailedPrecondition, match="the id x and other content"):
+        send(5000)
 
 
 def test_masked_content_cannot_be_guessed_by_repeating_its_id(cluster, caplog):

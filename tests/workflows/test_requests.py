@@ -132,7 +132,7 @@ def test_requests_with_one_id_share_one_reply_also_after_the_run_has_finished(cl
     run = cluster.start(deliver, "Oslo")
     first = cluster.request(run, change_address, "Rome", id="key")
     cluster.send(done, "delivery", "")
-    assert cluster.request(run, change_address, "Paris", id="key") == first
+    assert cluster.request(run, change_address, "Rome", id="key") == first
     assert cluster.calls == [("check", "Rome")]
     with pytest.raises(RequestError, match="has finished, so it cannot answer the request change-address"):
         cluster.request(run, change_address, "Paris")

@@ -135,10 +135,13 @@ def test_fail_is_the_default_for_a_live_and_for_a_finished_run(cluster):
 def test_replace_starts_a_new_run_with_new_idempotency_keys_and_no_compensation(cluster):
     start(cluster, "tea", "replace")
     run = start(cluster, "milk", "replace")
-    cluster.send(paid, "tea", 1)
-    assert run.status == "RUNNING"
+    with pytest.raises(RequestError, match="stopped waiting"):
+        cluster.send(paid, "tea", 1)
     cluster.send(paid, "milk", 1)
-    (second, second_key), (third, third_key) = run.result.split(), start(cluster, "tea", "replace").result.split()
+    second, second_key = run.result.split()
+    run = start(cluster, "tea", "replace")
+    cluster.send(paid, "tea", 1)
+    third, third_key = run.result.split()
     assert (second, third) == ("milk", "tea") and second_key != third_key
     assert [call[0] for call in cluster.calls] == ["reserve"] * 3
 

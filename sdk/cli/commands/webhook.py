@@ -59,11 +59,14 @@ def send(
 def delete(
     name: Name,
     event: Annotated[str, typer.Option(help="Delete only its routes to this event.")] = "",
+    force: Annotated[
+        bool, typer.Option("--force", help="Delete it even if live runs may wait for its events.")
+    ] = False,
     yes: Yes = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Delete a webhook. Its deliveries stay."""
-    request = pb.DeleteWebhookRequest(name=name, event=event)
+    request = pb.DeleteWebhookRequest(name=name, event=event, force=force)
     if yes or confirmed(f"delete the webhook {name}{f' for {event}' if event else ''}?"):
         ask_cluster(server, certificates, lambda client: client.call("DeleteWebhook", request, Empty))

@@ -13,17 +13,35 @@ from typing import Final, Literal, NamedTuple, Protocol, override
 
 from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING, STARTING
 from konik.api.pb.expressions_pb2 import PermitRequest
-from konik.api.pb.ids_pb2 import ExternalEventDefId, StructDefId, TaskDefId, WfRunId, WfSpecId, WorkflowEventDefId
+from konik.api.pb.ids_pb2 import (
+    ExternalEventDefId,
+    NodeRunId,
+    StructDefId,
+    TaskDefId,
+    WfRunId,
+    WfSpecId,
+    WorkflowEventDefId,
+)
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_spec_pb2 import RunChildWfNode, UserTaskNode
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import child_key, latest_key
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits.names import is_task_name
+from konik.statemachine.plan import further_waits
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs.tasks.job_versions import plan_at
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key
+from konik.statemachine.storage.tables import (
+    DELETED_WF_SPECS,
+    NODE_RUNS,
+    WF_RUNS,
+    node_run_key,
+    wf_run_key,
+    wf_spec_key,
+)
 from konik.statemachine.values.walk import walk
 
 _LIVE: Final = (RUNNING, HALTED, HALTING, STARTING)
@@ -63,14 +81,7 @@ def require_unused(reader: Reader, request: DeleteRequest, deleted: Definition) 
     if request.force or not version.GUARDED_DELETION.is_active(reader.txn):
         return
     is_strict, seen = request.HasField("force"), set[bytes]()
-    # Every served task has a WfSpec, so that alone does not show that anything needs the task or its definitions.
-    counted = (id for id in _versions(reader, is_strict) if not is_task_name(id.name) or live_run(reader, id))
-    versions = list(islice(counted, limits.CHECKED_WF_SPECS_MAX + 1))
-    if len(versions) > limits.CHECKED_WF_SPECS_MAX:
-        raise failed_precondition(
-            f"the tenant has more than {limits.CHECKED_WF_SPECS_MAX} WfSpec versions, too many to check whether runs "
-            f"need {deleted}. Force the deletion"
-        )
+    versions = _checked_versions(reader, deleted, is_strict)
     for id in versions:
         key, run = wf_spec_key(reader.tenant, id), live_run(reader, id)
         if run and _needs(reader, key, deleted, seen):
@@ -86,6 +97,46 @@ def require_unused(reader: Reader, request: DeleteRequest, deleted: Definition) 
                 f"the current version of {id.name} needs {deleted}. "
                 f"Deploy a version that does not, delete {id.name} first, or force the deletion"
             )
+
+
+def waiting_run(reader: Reader, event: str) -> str | None:
+    """Returns the id of a live `@workflow` run that waits for the event, or may do so later."""
+    wanted = Definition("ExternalEventDef", event)
+    seen = set[bytes]()
+    checked = 0
+    for id in _checked_versions(reader, wanted, is_strict=False):
+        key = wf_spec_key(reader.tenant, id)
+        if not live_run(reader, id) or not _needs(reader, key, wanted, seen):
+            continue
+        seen.clear()  # It has the version that was found, which a later one can call as its child.
+        for run in _live_runs(reader, id):
+            checked += 1
+            if checked > limits.WAITING_RUNS_CHECKED_MAX or _may_wait(reader, plan_at(reader, key), run, event):
+                return keys.wf_run_text(run)
+    return None
+
+
+def _may_wait(reader: Reader, plan: Plan, id: WfRunId, event: str) -> bool:
+    run = reader.load(WF_RUNS, wf_run_key(reader.tenant, id))
+    if run is None or not run.thread_runs:  # It is being deleted.
+        return False
+    current = NodeRunId(wf_run_id=id, position=run.thread_runs[0].current_node_position)
+    step = reader.load(NODE_RUNS, node_run_key(reader.tenant, current)) or NodeRun()
+    is_waiting = step.external_event.external_event_def_id.name == event
+    return is_waiting or further_waits.may_follow(plan, step.thread_spec_name, step.node_name, event)
+
+
+def _checked_versions(reader: Reader, deleted: Definition, is_strict: bool) -> list[WfSpecId]:
+    """Raises FAILED_PRECONDITION if there are too many to check."""
+    # Every served task has a WfSpec, so that alone does not show that anything needs the task or its definitions.
+    counted = (id for id in _versions(reader, is_strict) if not is_task_name(id.name) or live_run(reader, id))
+    versions = list(islice(counted, limits.CHECKED_WF_SPECS_MAX + 1))
+    if len(versions) > limits.CHECKED_WF_SPECS_MAX:
+        raise failed_precondition(
+            f"the tenant has more than {limits.CHECKED_WF_SPECS_MAX} WfSpec versions, too many to check whether runs "
+            f"need {deleted}. Force the deletion"
+        )
+    return versions
 
 
 def _versions(reader: Reader, is_strict: bool) -> Iterator[WfSpecId]:
@@ -106,6 +157,12 @@ def live_run(reader: Reader, id: WfSpecId) -> str | None:
         if (found := reader.first(prefix, keys.after(prefix))) is not None:
             return keys.wf_run_text(WfRunId.FromString(found[1]))
     return None
+
+
+def _live_runs(reader: Reader, id: WfSpecId) -> Iterator[WfRunId]:
+    for status in _LIVE:
+        prefix = indexes.wf_runs(reader.tenant, id.name, id.major_version, id.revision, status)
+        yield from (WfRunId.FromString(raw) for _, raw in reader.scan(prefix, keys.after(prefix)))
 
 
 def _needs(reader: Reader, key: bytes, wanted: Definition, seen: set[bytes]) -> bool:

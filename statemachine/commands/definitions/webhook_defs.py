@@ -8,12 +8,13 @@ from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN, WRITE_METADATA
 from konik.api.pb.webhooks_pb2 import DeleteWebhookRequest, PutWebhookRequest, WebhookDef, WebhookRoute
 from konik.api.programs import webhook_routes
 from konik.statemachine import limits, version
-from konik.statemachine.commands.definitions import declared_events
-from konik.statemachine.context import Context
+from konik.statemachine.commands.definitions import declared_events, usage
+from konik.statemachine.context import Context, Reader
 from konik.statemachine.limits.names import require_name
 from konik.statemachine.queries import schemas, webhooks
-from konik.statemachine.registry import Traits, command
+from konik.statemachine.registry import Traits, command, survey
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WEBHOOK_DEFS, webhook_def_key
 
 _WRITE = (ACL_EXTERNAL_EVENT, WRITE_METADATA)
@@ -82,9 +83,30 @@ def _digest(signature: str, routes: list[WebhookRoute]) -> bytes:
     return blake2b(raw, digest_size=8).digest()
 
 
+@survey("DeleteWebhook")
+def _check_deletion(reader: Reader, request: DeleteWebhookRequest) -> None:
+    """Refuses to remove the last route to an event while a live run may wait for it."""
+    if request.force or not version.GUARDED_ROUTES.is_active(reader.txn):
+        return
+    removed = {
+        route.event for route in webhooks.require(reader, request.name).routes if request.event in ("", route.event)
+    }
+    prefix = keys.WEBHOOK_DEF + keys.text(reader.tenant)
+    defined = (WEBHOOK_DEFS.parse(raw) for _, raw in reader.scan(prefix, keys.after(prefix)))
+    still_routed = {route.event for other in defined if other.name != request.name for route in other.routes}
+    for event in sorted(removed - still_routed):
+        reader.require(_WRITE, event)
+        if run := usage.waiting_run(reader, event):
+            raise failed_precondition(
+                f"live runs such as {run} may wait for the event {event}, and would no longer get it from the webhook "
+                f"{request.name}. Keep the event's name until they have got it, abort them, or force the deletion"
+            )
+
+
 @command("DeleteWebhook", DeleteWebhookRequest, _WRITE, "name", since=version.WEBHOOKS, traits=_BY_EVENT)
 def delete_webhook(context: Context, request: DeleteWebhookRequest) -> Empty:
-    """Raises NOT_FOUND."""
+    """Raises NOT_FOUND or FAILED_PRECONDITION."""
+    _check_deletion(context, request)
     webhook = webhooks.require(context, request.name)
     if not (removed := [route for route in webhook.routes if request.event in ("", route.event)]):
         raise not_found(f"the webhook {request.name} has no route to the event {request.event}")

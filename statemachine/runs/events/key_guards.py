@@ -19,13 +19,13 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.internal_pb2 import CorrelationWaiter, KeyGuard, TakenEvent, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.indexing import indexes
 from konik.statemachine.plan import further_waits
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.events import external_events, late_events, loans, memory, queues, receivers
+from konik.statemachine.runs.events import external_events, guids, late_events, loans, memory, queues, receivers
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -147,9 +147,10 @@ def is_recent(context: Context, id: CorrelatedEventId) -> bool:
     return (guard := _find(context, id)) is not None and bool(guard.until_ms)
 
 
-def has_taken(context: Context, event: CorrelatedEvent) -> bool:
-    """Returns whether the last event that a run has taken had this guid. That run may be deleted by now."""
-    return bool(event.guid) and (guard := _find(context, event.id)) is not None and guard.guid == event.guid
+def digest_of_taken(context: Context, event: CorrelatedEvent) -> bytes | None:
+    """Like `guids.digest_of`, for the last event that a run has taken. That run may be deleted by now."""
+    guard = _find(context, event.id) if event.guid else None
+    return guard.digest if guard is not None and guard.guid == event.guid else None
 
 
 def require_taker(context: Context, id: CorrelatedEventId, workflows: Sequence[str]) -> None:
@@ -236,6 +237,8 @@ def _on_taken(context: Context, taken: TakenEvent) -> None:
     guard.is_key_masked |= taken.is_key_masked
     if not taken.is_unanswered:
         guard.guid = taken.guid
+        if version.REUSED_EVENT_IDS.is_active(context.txn):
+            guard.digest = guids.digest_of(context, taken.id, taken.guid) or b""
         guard.taken_arrival = context.next_arrival()
     if taken.taker and taken.taker not in guard.takers:
         guard.takers.append(taken.taker)
@@ -275,7 +278,7 @@ def on_erased(context: Context, id: CorrelatedEventId, run: WfRunId) -> None:
 
 
 def _end_day(context: Context, id: CorrelatedEventId, guard: KeyGuard) -> None:
-    for field in ("until_ms", "timer_ms", "guid", "takers", "taken_arrival"):
+    for field in ("until_ms", "timer_ms", "guid", "digest", "takers", "taken_arrival"):
         guard.ClearField(field)
     _save(context, id, guard)
 

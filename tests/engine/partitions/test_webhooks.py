@@ -7,8 +7,15 @@ import pytest
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, ListWebhooksRequest, WebhookDelivery, WebhookDeliveryList
+from konik.api.pb.webhooks_pb2 import (
+    DeleteWebhookRequest,
+    DeliverWebhookRequest,
+    ListWebhooksRequest,
+    WebhookDelivery,
+    WebhookDeliveryList,
+)
 from konik.statemachine import limits
+from konik.testing.engine import Refused
 from tests.engine.incidents import incidents
 from tests.engine.partitions.bulk_jobs import finish
 from tests.engine.partitions.harness import Partitioned
@@ -62,3 +69,14 @@ def test_each_delivery_reaches_one_run_through_a_failover_and_a_split(parent):
     assert (second(), all_states()) == ({"COMPLETED"}, ["DELIVERED"] * 16)
     cluster.wait(limits.WEBHOOK_MEMORY_MS / 1000 + 1)
     assert all_states() == [] and not any(partition.unexpected for partition in cluster.partitions)
+
+
+def test_a_run_in_another_partition_keeps_the_last_route_to_its_event():
+    cluster = Partitioned(3)
+    deploy(cluster, buy)
+    cluster.partitions[2].start(run := cluster.run_id(2), "buy", order="a")
+    call(cluster, "DeleteWebhook", DeleteWebhookRequest(name="stripe"))
+    cluster.deliver()
+    with pytest.raises(Refused, match=f"such as {run} may wait"):
+        call(cluster, "DeleteWebhook", DeleteWebhookRequest(name="bank"))
+    call(cluster, "DeleteWebhook", DeleteWebhookRequest(name="bank", force=True))

@@ -57,13 +57,14 @@ def test_a_savepoint_that_is_rolled_back_takes_only_its_own_rows(app, cluster, f
     assert flush() == 3 and cluster.run(cart, id).result == [2, 3]
 
 
-def test_a_start_takes_its_options_and_an_event_takes_its_id(app, cluster, flush):
+def test_a_start_takes_its_options_and_an_event_takes_its_id(app, cluster, flush, caplog):
     for item in (1, 2):
         assert app.start(cart.options(id="cart_ada", if_exists="use").with_event(added, item), "\0é", 4) == "cart_ada"
     flush()
-    for item, id in ((3, "a"), (9, "a"), (4, "b")):
+    for item, id in ((3, "a"), (3, "a"), (9, "a"), (4, "b")):
         app.send(added, "\0é", item, id=id)
     assert flush() == 3 and cluster.run(cart, "cart_ada").result == [1, 2, 3, 4]
+    assert "the id a and other content" in caplog.text
 
 
 def test_a_mistake_is_raised_at_the_call_and_leaves_the_transaction_usable(app):

@@ -103,7 +103,7 @@ async def finish(client):
     for id in ("held-attempt", "racing"):
         await runs[id].resume()
     unborn = await client.start(flows.handling.options(id="unborn"))
-    await client.send(go, "batching", "a repetition", id="batching-one")
+    await client.send(go, "batching", "one", id="batching-one")
     await client.send(go, "restarted", "two")
     for id in reversed(RUNS):
         await client.send(go, id, id)

@@ -66,6 +66,14 @@ def test_events_and_requests_arrive_once_and_the_keys_keep_no_content(kit, http)
     assert not [x for key, x in kit.engine.view.pairs.items() if key.startswith(keys.IDEMPOTENCY_KEY) and b"7.77" in x]
 
 
+def test_the_id_of_an_event_is_refused_with_other_content(kit, http):
+    kit.deploy(cart)
+    http.post("/v1/workflows/cart?id=a")
+    bodies = {"runs/a/events/added": ["7", "7", "8"], "events/paid/k": [{"unit_price": cents} for cents in (1, 1, 2)]}
+    for path, sent in bodies.items():
+        assert [http.post(f"/v1/{path}?id=one", body).status for body in sent] == [204, 204, 422]
+
+
 def test_a_key_finds_its_partition_whatever_the_body():
     cluster = Partitioned(3)
     cluster.partitions[0].put_workflow(lambda thread: thread.sleep(1))
