@@ -15,9 +15,11 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.names import dashed
 from konik.sdk.values import losses, rules
+from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.delegated import Delegated
 from konik.sdk.values.codec.shape import Dialect, walk
-from konik.sdk.values.conversion import within_json
+from konik.sdk.values.conversion import as_own_value, within_json
 from konik.sdk.values.records import ADDED_SUBCLASSES, MISSING, Field, library_of, record_of
 from konik.sdk.values.schema import constant_default, require_sendable
 from konik.sdk.values.typedefs import type_definition
@@ -99,8 +101,11 @@ def form_definition(form: type) -> PutUserTaskDefRequest:
     Raises TaskSignatureError for a field whose value the cluster cannot hold.
     """
     require_sendable(form)
-    if library_of(form) == "pydantic" and any(shape.kind is bytes for shape in walk(shape_of(form, Dialect.JSON))):
-        raise TaskSignatureError(f"the form {form.__name__} has bytes, which pydantic reads as text; use a dataclass")
+    inline = walk(shape_of(form, Dialect.JSON), lambda shape: () if shape.is_envelope else shape.parts())
+    if library_of(form) == "pydantic" and any(shape.kind is bytes and not shape.is_envelope for shape in inline):
+        raise TaskSignatureError(
+            f"the form {form.__name__} has bytes, which pydantic reads as text; use a File, or a dataclass as the form"
+        )
     request = PutUserTaskDefRequest(name=form_name(form))
     for field in record_of(form).fields.values():
         request.fields.append(
@@ -131,12 +136,20 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
                 results[key] = within_json(value, field.type)
             if types is not None and types[key] == DOUBLE and results[key].HasField("int"):
                 results[key].double = results[key].int
+            if value is not None and _has_serializer(type(answer), key):
+                results[key] = as_own_value(results[key])
             if _is_omitted(answer, field):
                 first, *rest = results[key].unset or [0]
                 results[key].unset = bytes([first | 1, *rest])
             if is_valid:
                 results[key].claim = rules.VALIDATED
     return results
+
+
+def _has_serializer(form: type, key: str) -> bool:
+    shape = shape_of(form, Dialect.JSON)
+    field = shape.slots[key].shape if isinstance(shape, RecordShape) else None
+    return isinstance(field, Delegated) and field.is_transformed
 
 
 def _is_omitted(answer: object, field: Field) -> bool:

@@ -11,6 +11,7 @@ from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.delegated import with_value
 from konik.sdk.values.codec.enclosure import adopted
 from konik.sdk.values.codec.messages import compacted, document_of, message_of, parts_of, rendered
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Document
@@ -75,6 +76,12 @@ def within_struct(value: object) -> VariableValue:
 def within_json(value: object, declared: Any) -> VariableValue:
     """The VariableValue of a part of a JSON document. A struct is a JSON object there."""
     return _encode(value, declared, Dialect.JSON)
+
+
+def as_own_value(field: VariableValue) -> VariableValue:
+    """Says that a model's field, which is sent by itself, has not passed its serializer."""
+    document = document_of(field, with_tags=True)
+    return message_of(with_value(document, document), is_in_struct=False)
 
 
 def require_readable(value: object, declared: Any) -> None:
