@@ -66,10 +66,10 @@ async def finish_claim(addresses, public):
             run = await client.start(with_scan.options(id="claim-1"), Person(MARKER, f"Dear {MARKER}"), scan)
             token = (await asyncio.to_thread(links.get, timeout=60)).partition("#")[2]
             assert [send(public, token, route, name=MARKER) for route in ("draft", "answer")] == [204, 204]
-            body = json.dumps({"type": "refunded", "data": {"order": MARKER, "cents": 1, "payer": MARKER}})
-            httpx.post(
-                f"http://{public}/webhooks/default/bank", content=body, headers=standard(body)
-            ).raise_for_status()
+            for id, cents in (("taken", 1), ("late", 1), ("failed", MARKER)):
+                body = json.dumps({"type": "refunded", "data": {"order": MARKER, "cents": cents, "payer": MARKER}})
+                headers = standard(body, id)
+                httpx.post(f"http://{public}/webhooks/default/bank", content=body, headers=headers).raise_for_status()
             for event in (paid, lines, lines):
                 await client.send(event, MARKER, MARKER)
             form = await open_form(client, run)
@@ -79,6 +79,7 @@ async def finish_claim(addresses, public):
             for voter in ("bo", "cy"):
                 await client.answer(run, Ballot(True, MARKER), voter, id=vote.id)
             assert MARKER in await run.result()
+            assert [incident.workflow for incident in await client.incidents()] == ["webhook:bank"]
 
 
 async def read_feeds(addresses):

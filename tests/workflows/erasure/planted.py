@@ -148,6 +148,8 @@ def claim(person: Person) -> str:
     forwarded.send(name, name)
     found += [check(name), paid.wait(name), *lines.collect(name, up_to=2, within=DAY)]
     review = ask(Review, group="staff", title=name, notes=name, show=person, exclude=[name], distinct=name, notify=tell)
+    if not review.approved:
+        review = ask(Review, group="staff", distinct=name)
     ask.several(Ballot, count=2, group="staff", title=name)
     return f"{review.comment} {found} {amendments}"
 
