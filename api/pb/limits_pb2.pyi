@@ -59,7 +59,7 @@ class Claim(_message.Message):
     def __init__(self, permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., placeholders: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., within: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class LimitKey(_message.Message):
-    __slots__ = ("id", "holders", "waiters", "override", "closed_until", "spent", "spent_at_ms", "reserved", "due_ms", "masked", "in_lanes", "keeper", "window", "abandoned_by", "abandoned_until_ms")
+    __slots__ = ("id", "holders", "waiters", "override", "closed_until", "spent", "spent_at_ms", "reserved", "due_ms", "masked", "in_lanes", "keeper", "window", "abandoned_by", "abandoned_until_ms", "borrowers")
     ID_FIELD_NUMBER: _ClassVar[int]
     HOLDERS_FIELD_NUMBER: _ClassVar[int]
     WAITERS_FIELD_NUMBER: _ClassVar[int]
@@ -75,6 +75,7 @@ class LimitKey(_message.Message):
     WINDOW_FIELD_NUMBER: _ClassVar[int]
     ABANDONED_BY_FIELD_NUMBER: _ClassVar[int]
     ABANDONED_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    BORROWERS_FIELD_NUMBER: _ClassVar[int]
     id: _permits_pb2.LimitId
     holders: int
     waiters: int
@@ -90,7 +91,8 @@ class LimitKey(_message.Message):
     window: RateWindow
     abandoned_by: _ids_pb2.NodeRunId
     abandoned_until_ms: int
-    def __init__(self, id: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., holders: _Optional[int] = ..., waiters: _Optional[int] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., spent: _Optional[float] = ..., spent_at_ms: _Optional[int] = ..., reserved: _Optional[int] = ..., due_ms: _Optional[int] = ..., masked: _Optional[bool] = ..., in_lanes: _Optional[int] = ..., keeper: _Optional[str] = ..., window: _Optional[_Union[RateWindow, _Mapping]] = ..., abandoned_by: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., abandoned_until_ms: _Optional[int] = ...) -> None: ...
+    borrowers: int
+    def __init__(self, id: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., holders: _Optional[int] = ..., waiters: _Optional[int] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., spent: _Optional[float] = ..., spent_at_ms: _Optional[int] = ..., reserved: _Optional[int] = ..., due_ms: _Optional[int] = ..., masked: _Optional[bool] = ..., in_lanes: _Optional[int] = ..., keeper: _Optional[str] = ..., window: _Optional[_Union[RateWindow, _Mapping]] = ..., abandoned_by: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., abandoned_until_ms: _Optional[int] = ..., borrowers: _Optional[int] = ...) -> None: ...
 
 class RateWindow(_message.Message):
     __slots__ = ("times_ms", "costs", "kept_ms")

@@ -1392,6 +1392,7 @@ export interface LimitKey {
   window?: RateWindow;
   abandonedBy?: NodeRunId;
   abandonedUntilMs?: string;
+  borrowers?: number;
 }
 
 export interface LimitKeyDetails {

@@ -1,6 +1,7 @@
 """Queries on limits, their keys, and the permits of a WfRun."""
 
-from itertools import islice
+from itertools import filterfalse, islice
+from operator import attrgetter
 
 from konik.api.pb.limits_pb2 import (
     ClaimList,
@@ -68,7 +69,8 @@ def get_limit_key(reader: Reader, request: GetLimitKeyRequest) -> LimitKeyDetail
     rows = waiters.rows(reader.tenant, request.id)
     for listed, part in ((details.holders, waiters.HOLDERS), (details.waiters, waiters.QUEUE)):
         found = islice(waiters.listed(reader.txn, rows + part), limits.PERMITS_LISTED_MAX)
-        listed.extend(each for each in found if not each.is_placeholder)
+        is_hidden = waiters.is_borrowing_call if part == waiters.HOLDERS else attrgetter("is_placeholder")
+        listed.extend(filterfalse(is_hidden, found))
     if request.permit and (place := waiters.place_of(reader.txn, rows, request.permit)) is not None:
         details.ahead = waiters.ahead_of(reader.txn, rows, place)
     return visible(details)

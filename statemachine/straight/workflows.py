@@ -14,7 +14,7 @@ from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import scheduler
 from konik.statemachine.engines.python.live import timeouts, transitions
-from konik.statemachine.engines.python.live.control import blocks
+from konik.statemachine.engines.python.live.control import blocks, call_rates
 from konik.statemachine.engines.python.live.history import node_runs, pruning
 from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.engines.python.live.sessions import recording
@@ -22,6 +22,7 @@ from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.plan.compiled import PYTHON, NodePlan
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -116,6 +117,8 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator, st
         context.spend(work.PER_PART * len(arguments) + sum(map(work.of_passing, arguments)))
     else:
         arguments = [evaluate(each, Scope(run, thread)) for each in step.arguments]
-    route = step.evaluate_route(run, thread) if step.has_route else ()
+    permits, queue = step.evaluate_route(run, thread) if step.has_route else ([], "")
+    if borrowed := call_rates.borrowed(run, thread, node):
+        permits = requests.with_borrowed(permits, borrowed)
     programs.move_logs_to(node_run)
-    step.start(context, run.prefix, wf_run, node_run, arguments, *route)
+    step.start(context, run.prefix, wf_run, node_run, arguments, permits, queue)

@@ -653,6 +653,8 @@ LATE_TIMERS: Final = Change(9)
 """In this language version, a run that a late timer wakes continues at the entry's time, and not at the timer's."""
 WRAPPED_RANGES: Final = Change(9)
 """The cron expression of a schedule with options can have a range such as `NOV-FEB`, and `L5` for the last Friday."""
+RATES_OF_CALLS: Final = Change(9)
+"""In this language version, each call in a block counts against the block's rate. A bucket notes a block's start."""
 PROPORTIONAL_FUEL: Final = Change(9)
 """In this language version, `+=` and `find` on a long string, algebra with a large set, and more sorts cost less."""
 UNOPENED_ROWS: Final = Change(9)

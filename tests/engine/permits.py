@@ -61,7 +61,9 @@ def _check_keys(view):
     backlog = Counter()
     for state, settings, held, entries in stored_keys(view):
         waiting = [each for each in entries if not each.is_placeholder]
-        assert (state.holders, state.waiters) == (len(held), len(waiting)), f"{state} has other rows"
+        borrowers = sum(map(waiters.is_borrowing_call, held))
+        counts = len(held) - borrowers, borrowers, len(waiting)
+        assert (state.holders, state.borrowers, state.waiters) == counts, f"{state} has other rows"
         assert state.reserved == sum(each.cost for each in held if each.is_metered and not each.has_started)
         is_full = settings.HasField("concurrent") and state.holders >= settings.concurrent
         is_delayed = state.due_ms or settings.HasField("rate") and (state.reserved or not settings.rate.count)

@@ -229,6 +229,14 @@ def several_limits(text: Secret) -> None:
 
 
 @kept
+def calls_under_rates(text: str) -> None:
+    with bucket, window:
+        echo(text)
+        for each in parallel(["a", "b"]):
+            echo.options(limit=pool)(each)
+
+
+@kept
 def limited_branches(text: str) -> None:
     for each in parallel(["a", "a", "b"]):
         echo.options(limit=lock(each))(text)
@@ -515,6 +523,7 @@ PROGRAMS = {
     **_named(masked_queue, computed_options, limited_call, locked_block, time_limits, elapsed_timeout, compensated),
     **_named(abort_during_cleanup, ignored_abort, built_no_steps, declared_call),
     **_named(keyed_calls, several_limits, limited_branches, limited_neighbours, limited_parent, locked_compensations),
+    **_named(calls_under_rates),
     **_named(failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
     **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
     **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),

@@ -50,6 +50,11 @@ def lanes(permit: Permit) -> list[bytes]:
 
 
 def _terms(permit: Permit) -> bytes:
-    """A call with another priority or share could pass the placeholder's owner, so it must not wait for it."""
+    """A call with another priority or share could pass the placeholder's owner, so it must not wait for it.
+
+    Neither must a borrower, because that owner may wait for the slot of the borrower's block.
+    """
     text = f"{permit.limit.name} {permit.priority} {len(permit.share)} {permit.share}{permit.limit.key}"
+    if permit.is_borrowed:
+        text = f"borrowed {text}"
     return blake2b(text.encode(), digest_size=LANE_BYTES // 2).digest()

@@ -169,12 +169,15 @@ class Key:
             state.waiters += 1
 
     def _refund(self, id: str, cost: int) -> bool:
-        """Takes a holder's start out of the window, once, because a block pays at its own time. Returns if it could."""
+        """Takes a holder's start back, once, because a borrower pays at its own time. Returns if a window had it."""
         self.update(PermitUpdate(id=id, has_started=True))  # The block's request can overtake that message.
         holder = Permit.FromString(self._context.txn.get(self._holder(id)) or b"")
         if not holder.started_ms:
             return False
         self._set_started(id, 0)
+        # A bucket refills, so after this millisecond it may no longer lack those tokens.
+        if holder.HasField("thread") and not self._rate.strict and holder.started_ms == self._now_ms:
+            self._spend(-min(cost, holder.cost))
         return windows.take_back(self.state.window, holder.started_ms, min(cost, holder.cost))
 
     def _set_started(self, id: str, started_ms: int) -> None:
@@ -199,11 +202,12 @@ class Key:
             self._spend(taken)
             if permit.lent_by and taken > 0:
                 self._set_started(permit.lent_by, self._now_ms)
-            # Only a strict rate needs the time, so that `_refund` can find this start in its window.
-            permit.started_ms = self._now_ms if taken > 0 and self._rate.strict else 0
+            # Only `_refund` needs the time.
+            lends = self._rate.strict or (permit.HasField("thread") and version.RATES_OF_CALLS.is_active(txn))
+            permit.started_ms = self._now_ms if taken > 0 and lends else 0
         if update.is_release:
             txn.delete(row)
-            state.holders -= 1
+            self._count_holder(permit, -1)
             if update.is_abandoned and not state.holders:
                 state.abandoned_by.CopyFrom(permit.thread)
                 state.abandoned_until_ms = self._now_ms + limits.ABANDONED_LOCK_MS
@@ -218,7 +222,7 @@ class Key:
         due_ms = self._serve() if state.waiters else None
         if self._arrived or state.keeper:
             self._announce_waits()
-        is_used = state.holders or state.waiters or state.in_lanes or state.override.ByteSize()
+        is_used = state.holders or state.borrowers or state.waiters or state.in_lanes or state.override.ByteSize()
         # Deleting an unused key would reset its rate, its closure and its window, so it stays until they are over.
         if not is_used and (state.spent or state.HasField("closed_until") or state.HasField("window")):
             idle_ms = self._refilled_ms(0) or 0, milliseconds(state.closed_until), windows.empty_ms(state.window)
@@ -240,7 +244,7 @@ class Key:
             place, permit = found
             is_too_costly = self._is_too_costly(permit)
             if not is_too_costly and (due_ms := self._ready_ms(permit)) != self._now_ms:
-                if due_ms is None and permit.is_borrowed:
+                if due_ms is None and permit.is_borrowed and permit.block:
                     self._reclaim()
                 return due_ms
             if served == limits.GRANTED_PER_TRANSACTION_MAX:
@@ -358,11 +362,17 @@ class Key:
                 self.state.abandoned_until_ms = 0
         set_timestamp(permit.since, self._now_ms)
         self._context.txn.put(self._holder(permit.id), permit.SerializeToString(deterministic=True))
-        self.state.holders += 1
+        self._count_holder(permit, 1)
         self.state.reserved += permit.cost if permit.is_metered else 0
         grant = PermitGrant()
         grant.permit.CopyFrom(permit)
         self._context.send(protocol.GRANT, grant)
+
+    def _count_holder(self, permit: Permit, change: int) -> None:
+        if waiters.is_borrowing_call(permit):
+            self.state.borrowers += change
+        else:
+            self.state.holders += change
 
     def _dequeue(self, place: bytes, *, is_granted: bool) -> None:
         self._recall(self._remove(place, is_granted=is_granted and not waiters.is_in_lane(place)).lane)

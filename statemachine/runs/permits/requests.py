@@ -38,6 +38,12 @@ def permits(run: Run, requests: Iterable[PermitRequest], scope: Scope) -> list[P
     return [found[each] for each in sorted(found)]
 
 
+def with_borrowed(own: Iterable[Permit], borrowed: Iterable[Permit]) -> list[Permit]:
+    """Returns the permits of a call in the order of `permits`. For a key that it asks for itself, it borrows none."""
+    by_key = {(permit.limit.name, permit.limit.key): permit for permit in (*borrowed, *own)}
+    return [by_key[key] for key in sorted(by_key)]
+
+
 def require_limits(run: Run, requests: Sequence[PermitRequest], scope: Scope) -> None:
     """Raises NodeFailure if a limit does not exist, or can never grant the cost. A rescue can follow its change."""
     for request in requests:

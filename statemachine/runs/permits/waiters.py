@@ -44,6 +44,8 @@ _OVERDUE: Final = bytes(_TAG_BYTES)
 """The tag of overdue waiters, which sorts first."""
 _BORROWERS: Final = bytes(_PRIORITY_BYTES + 2 * _TAG_BYTES)
 """The start of a borrower's place, which sorts before all others, because they may wait for its attempt to end."""
+_BORROWING_CALLS: Final = _BORROWERS[:-1] + b"\1"
+"""The same for a call that borrows from a workflow's block. It follows the blocks of attempts, which occupy workers."""
 _LANES: Final = b"\xff" * (_PRIORITY_BYTES + _TAG_BYTES)
 """The start of each place in a lane, which sorts after every priority and tag."""
 
@@ -52,10 +54,16 @@ def rows(tenant: str, id: LimitId) -> bytes:
     return keys.PERMIT + limit_home(tenant, id)
 
 
+def is_borrowing_call(permit: Permit) -> bool:
+    """Returns whether a call has borrowed the permit from a block of its workflow."""
+    return permit.is_borrowed and not permit.block
+
+
 def add(context: Context, permit: Permit) -> None:
     txn, prefix = context.txn, rows(context.tenant, permit.limit)
     if permit.is_borrowed:
-        _put(context, prefix, _BORROWERS + _priority(permit.priority) + context.next_arrival(), permit)
+        start = _BORROWING_CALLS if is_borrowing_call(permit) else _BORROWERS
+        _put(context, prefix, start + _priority(permit.priority) + context.next_arrival(), permit)
         return
     if joint.is_overdue(permit):
         place = _priority(permit.joint.priority) + _OVERDUE + permit.joint.ticket + permit.id.encode()

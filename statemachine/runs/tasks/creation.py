@@ -1,8 +1,9 @@
 """Creates a TaskRun from a task node of a WfSpec: finds its TaskDef and evaluates its inputs."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
@@ -33,11 +34,12 @@ def create(
     *,
     may_be_paused: bool = False,
     omitted: Iterable[int] = (),
+    borrowed: Sequence[Permit] = (),
 ) -> None:
     """Completes a new TaskRun that has its `task_guid` and `source`, stores it, and offers it to the workers.
 
     A thread that has just moved is not paused. Every other caller passes `may_be_paused`. `omitted` are the positions
-    of the arguments that a job's start has left out.
+    of the arguments that a job's start has left out. `borrowed` are permits from the blocks around the call.
 
     Raises NodeFailure or EvaluationError if the TaskDef does not exist or an input cannot be evaluated, and Rejection
     if the inputs are too large to store.
@@ -45,7 +47,7 @@ def create(
     fill_call(run, task_run, node, scope)
     for position in omitted:
         task_run.input_variables[position].is_default = True
-    fill_route(run, task_run, node, scope)
+    fill_route(run, task_run, node, scope, borrowed)
     schedule(run, task_run, may_be_paused=may_be_paused)
 
 
@@ -60,11 +62,11 @@ def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None
         task_run.masked |= version.MASKED_RESULTS.is_active(run.context.txn)
 
 
-def fill_route(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
-    if node.permits:
+def fill_route(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, borrowed: Sequence[Permit] = ()) -> None:
+    if node.permits or borrowed:
         wanted = node.permits[:]  # A list is faster to iterate.
         requests.require_limits(run, wanted, scope)
-        task_run.permits.extend(requests.permits(run, wanted, scope))
+        task_run.permits.extend(requests.with_borrowed(requests.permits(run, wanted, scope), borrowed))
     if node.HasField("queue") and (queue := requests.text(node.queue, scope, "the queue")) not in ("", DEFAULT_QUEUE):
         task_run.queue, task_run.is_queue_masked = queue, run.masks(node.queue)
 

@@ -154,7 +154,9 @@ def _awaited(at: At) -> list[Permit]:
     """Returns the permits without which the step cannot end."""
     if at.plan.kind == Kind.TASK:
         call = task.task_of(at)
-        return list(call.task_run.permits) if call.task_run.status == TASK_PENDING else blocks.awaited(call)
+        if call.task_run.status != TASK_PENDING:
+            return blocks.awaited(call)
+        return [permit for permit in call.task_run.permits if not permit.is_borrowed]
     asked = locks.claimed(at.run, at.thread) if at.plan.traits.awaits_blocks else []
     return [each for each in asked if not each.is_granted]
 

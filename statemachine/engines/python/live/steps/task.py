@@ -15,7 +15,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
 from konik.statemachine import version
-from konik.statemachine.engines.python.live.control import blocks
+from konik.statemachine.engines.python.live.control import blocks, call_rates
 from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
@@ -36,7 +36,8 @@ _NAMES: Final = {TASK_OUTPUT_SERDE_ERROR: "VAR_MUTATION_ERROR", TASK_INPUT_VAR_S
 def _arrive(at: At) -> None:
     at, omitted = standalone.with_request(at) if at.run.plan.is_task else (at, [])
     node, task_run = at.plan.node.task, _with_policy(at)
-    creation.create(at.run, task_run, node, Scope(at.run, at.thread), omitted=omitted)
+    borrowed = call_rates.borrowed(at.run, at.thread, at.plan)
+    creation.create(at.run, task_run, node, Scope(at.run, at.thread), omitted=omitted, borrowed=borrowed)
     at.node_run.task.task_run_id.CopyFrom(task_run.id)
 
 
@@ -71,7 +72,7 @@ def adapt(at: At, task: Task, *, with_call: bool = False) -> None:
     if with_call:
         creation.fill_call(at.run, wanted, node, scope)
     wanted.permits.extend(each for each in task.task_run.permits if each in task.task_run.locks)
-    creation.fill_route(at.run, wanted, node, scope)
+    creation.fill_route(at.run, wanted, node, scope, call_rates.borrowed(at.run, at.thread, at.plan))
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     changes.apply(task, wanted)
     changes.expect_result_of(task, node)
