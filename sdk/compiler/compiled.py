@@ -146,8 +146,16 @@ def compiled(
 
     omissions = Omissions()
     try:
-        result = once_imported(partial(compile_with, omissions))
+        try:
+            result = once_imported(partial(compile_with, omissions))
+        except WorkflowSyntaxError:
+            if not omissions.has_conversion_steps:
+                raise
+            # A step cannot stand everywhere. Without these, only a string that a run cannot convert raises Unsupported.
+            omissions = Omissions(omits_conversion_steps=True)
+            result = once_imported(partial(compile_with, omissions))
     except WorkflowSyntaxError as refusal:
+        omissions.omits_conversion_steps = True
         if not is_for_parent():
             add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, omissions)))
             add_refusals(refusal, refusals_below(function, omissions.children))

@@ -69,6 +69,8 @@ class Construction(Validation):
 
     key: object
     """The calls of one workflow share the task if this is equal."""
+    is_rare = True
+    """Whether a run calls the task only for input that it cannot convert itself."""
 
 
 def construction_task(model: Any, given: Any, workflow: str, name: str) -> Construction:
@@ -76,7 +78,7 @@ def construction_task(model: Any, given: Any, workflow: str, name: str) -> Const
         """Builds a model with its own validators."""
         if isinstance(data, ValueConversionError):
             raise ValueError(_reason(data, given))
-        return model.model_validate(data)
+        return model.model_validate(data) if library_of(model) == "pydantic" else model(**data)
 
     build.__annotations__ = {"data": given, "return": model}
     # As in Python, the workflow gets any exception of a validator at once.

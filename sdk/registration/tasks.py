@@ -22,7 +22,7 @@ from konik.sdk import source_files
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.validation import Arrival, AutomaticValidation, Validation
+from konik.sdk.language.validation import Arrival, AutomaticValidation, Construction, Validation
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
@@ -313,6 +313,8 @@ async def _change(
 async def _dependent_workflows(client: ApiClient, task: Task[Any], replaced: Collection[str]) -> list[str]:
     """Names the workflows whose runs may still call an earlier signature of a task that the compiler has added."""
     if isinstance(task, AutomaticValidation) and task.arrival is Arrival.INPUT:
+        return []
+    if isinstance(task, Construction) and task.is_rare:  # An older run that needs it waits until it is migrated.
         return []
     callers = await every_page(client, "SearchWfSpec", SearchWfSpecRequest(task_def_name=task.name), WfSpecIdList)
     names = sorted({id.name for id in callers if not id.name.startswith(TASK_PREFIX)})

@@ -689,8 +689,6 @@ FINAL_RECORDS: Final = Change(9)
 """In this language version, a run marks the records that it sends to Python code, so no hook changes them twice."""
 SERIALIZED_FIELDS: Final = Change(9)
 """In this language version, a model's field with a serializer keeps its own value in a tag, and stands for that."""
-MODEL_TEXTS: Final = Change(9)
-"""In this language version, a pydantic field takes a padded number, and refuses most malformed strings as invalid."""
 INCOMPARABLE_BOUNDS: Final = Change(9)
 """In this language version, reading a model skips a bound that only pydantic can compare with the field's value."""
 FURTHER_TIME_FORMATS: Final = Change(9)

@@ -59,6 +59,10 @@ class Omissions:
     """The child workflows that the translations have met."""
     is_final: bool = False
     """Whether all further code would be refused for the same reason."""
+    has_conversion_steps: bool = False
+    """Whether a translation has tried to add a step in which pydantic converts a string."""
+    omits_conversion_steps: bool = False
+    """Whether those steps are left out, because the workflow was refused with them."""
 
     def __bool__(self) -> bool:
         return bool(self.refused)

@@ -177,6 +177,8 @@ class Context:
     """The permits of the blocks of the threads that wait for this one."""
     is_racing: bool = False
     """Whether it is inside an option of `first`."""
+    may_add_steps: bool = True
+    """False where only an expression can stand. The compiler then adds no step that the code can do without."""
     is_shielded: bool = False
     cancellations: tuple[ir.Variable, ...] = ()
     """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
@@ -295,6 +297,8 @@ class Translator:
     def within(self, **changes: Any) -> Generator[None]:
         if changes.get("is_conditional"):
             changes["regions"] = (*self.context.regions, Region(is_loop=changes.get("in_loop", False)))
+        if "thread" in changes and changes["thread"] is None:
+            changes["may_add_steps"] = False
         outer, self.context = self.context, replace(self.context, **changes)
         try:
             yield
@@ -556,7 +560,7 @@ class Translator:
 
     def pure[C: walker.Code](self, node: ast.AST, translate: Callable[[], C], message: str) -> C:
         """The result of `translate`, where only an expression can stand. `message` refuses steps."""
-        with self.collecting(is_conditional=True) as steps:
+        with self.collecting(is_conditional=True, may_add_steps=False) as steps:
             code = translate()
         if steps:
             raise self.refuse(node, message)

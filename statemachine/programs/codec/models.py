@@ -5,7 +5,6 @@ convert, the result is Unsupported and never a ValidationError.
 """
 
 import math
-import re
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import NoneType
@@ -135,18 +134,6 @@ _CONVERTIBLE: Final[dict[type, tuple[type, ...]]] = {
 }
 """The classes that pydantic's lax mode may convert to each class."""
 
-_JUDGED_LENGTH_MAX: Final = 60
-"""The codec may refuse a longer number only for its size."""
-_ZERO_FRACTION: Final = re.compile(r"(?<=[0-9])\.0+\Z")
-_UNSURE_NUMBER: Final = re.compile(r"[-+]?0.*-.*|.*(?:_|[^ -~]|inf|nan).*", re.DOTALL | re.IGNORECASE)
-_UNSURE_TIME: Final = re.compile(r"[-+0-9:.,_ etz]*", re.IGNORECASE)
-_UNSURE_TEXTS: Final[dict[type, re.Pattern[str]]] = {
-    **dict.fromkeys((int, float, Decimal), _UNSURE_NUMBER),
-    **dict.fromkeys((date, datetime, time), _UNSURE_TIME),
-    Uuid: re.compile(r"urn:uuid:.*|\{.*"),
-}
-"""The strings that pydantic may accept although the codec does not. It refuses any other."""
-
 
 def build(of: RecordType, given: dict[str, Value], meter: Meter) -> Record:
     """Returns a model with these fields. One that is left out takes its default, which pydantic does not check."""
@@ -251,19 +238,13 @@ def _from_string(of: ScalarType, text: str, meter: Meter) -> Value:
         if not text.isascii() or text.lower() not in _TRUTHS:
             raise _wrong(of)
         return _TRUTHS[text.lower()]
-    knows_more = version.MODEL_TEXTS.is_in(meter.language)
-    if knows_more and of.kind in _NUMBERS:
-        text = text.strip(" \t\r\n")
-        text = _ZERO_FRACTION.sub("", text) if of.kind is int else text
     try:
         return text.encode() if of.kind is bytes else of.from_text(text, meter)
     except ValueError, OverflowError:
         meter.spend(len(text))
         # Plain letters are certainly invalid, except that a duration can start with one. pydantic may parse the rest.
         is_word = text.isascii() and (text.isalpha() or not text) and of.kind is not timedelta
-        unsure = _UNSURE_TEXTS.get(of.kind) if knows_more and len(text) <= _JUDGED_LENGTH_MAX else None
-        is_malformed = unsure is not None and not unsure.fullmatch(text)
-        raise _wrong(of) if is_word or is_malformed else _unknown(of, text) from None
+        raise _wrong(of) if is_word else _unknown(of, text) from None
 
 
 def _from_number(of: ScalarType, value: Value, meter: Meter) -> Value:

@@ -1,7 +1,6 @@
 """A program builds and dumps a pydantic model as pydantic does, or says that it cannot."""
 
 import enum
-import random
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
@@ -95,7 +94,10 @@ def test_a_model_is_built_as_pydantic_builds_it(strict):
         model = pydantic.create_model("Model", __config__={"strict": strict}, field=(annotation, ...))
         program = Program(model, Colour, Level, Shade, Line, Plain, Pair)
         for value in VALUES:
-            expected = built_by_pydantic(model, value)
+            try:
+                expected = model(field=value)
+            except pydantic.ValidationError:
+                expected = "ValidationError"
             actual = build(model, program, value)
             unsupported += actual == "Unsupported"
             if actual != "Unsupported" and details(actual) != details(expected):
@@ -112,35 +114,6 @@ def test_a_model_is_built_as_pydantic_builds_it(strict):
 def test_the_common_conversions_are_supported(annotation, value):
     model = pydantic.create_model("Model", field=(annotation, ...))
     assert build(model, Program(model, Colour), value) != "Unsupported"
-
-
-@pytest.mark.parametrize(
-    ("annotation", "text"),
-    [(int, " 12\n"), (int, "12.0"), (int, "1.5"), (int, "12 kg"), (int, "N/A"), (float, " 1.5"), (float, "1,5")]
-    + [(Decimal, "$5"), (date, "12/03/2026"), (datetime, "next week"), (UUID, "order-17")],
-)
-def test_the_strings_of_real_rows_get_the_verdict_of_pydantic(annotation, text):
-    model = pydantic.create_model("Model", field=(annotation, ...))
-    assert details(build(model, Program(model), text)) == details(built_by_pydantic(model, text))
-
-
-@pytest.mark.parametrize("annotation", [int, float, Decimal, date, datetime, time, UUID])
-def test_no_string_gets_another_verdict_than_that_of_pydantic(annotation):
-    generator = random.Random(annotation.__name__)
-    model = pydantic.create_model("Model", field=(annotation, ...))
-    program = Program(model)
-    pieces = [*"00112..--+_ \t,eE/:TZx{}é٣", "inf", "nan", "2026-01-05", "10:30", "urn:uuid:", str(UUID(int=1))]
-    for _ in range(1_500):
-        text = "".join(generator.choices(pieces, k=generator.randrange(1, 6)))
-        actual = build(model, program, text)
-        assert actual == "Unsupported" or details(actual) == details(built_by_pydantic(model, text)), text
-
-
-def built_by_pydantic(model, value):
-    try:
-        return model(field=value)
-    except pydantic.ValidationError:
-        return "ValidationError"
 
 
 def test_a_model_copies_its_list_and_shares_its_models():

@@ -11,7 +11,7 @@ import ast
 import inspect
 import sys
 import sysconfig
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from types import FunctionType
 from typing import Any, TypeGuard
 
@@ -130,7 +130,7 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
     has_chosen = any(functions_in(type_of(argument)) for argument in bound.values())
     is_inlined = has_closure or has_logger or has_chosen or (has_unknown and to.context.thread)
     types = {name: type_of(each) for name, each in bound.items() if name not in static}
-    id = None if is_inlined else function_id(source, static, types, to)
+    id = None if is_inlined else function_id(source, static, types, to, may_inline=to.context.may_add_steps)
     if id is None:
         return _inline(source, bound, hints, node, to)
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
@@ -176,22 +176,34 @@ def _default_target(statement: ast.stmt, name: str) -> ast.expr | None:
             return None
 
 
-def function_id(source: Source, static: Mapping[str, Known], types: _Hints, to: Translator) -> str | None:
+def function_id(
+    source: Source, static: Mapping[str, Known], types: _Hints, to: Translator, *, may_inline: bool = False
+) -> str | None:
     """Adds a step-free function to the module, specialised for its compile-time arguments. None if it has steps.
 
     It is also specialised for the plain classes among the `types` of its arguments, whose methods may have steps.
+    Unless the caller `may_inline` it, the function does without the steps in which pydantic converts a string.
     """
     plain = {name: kind for name, each in types.items() if (kind := class_of(each)) in to.module.plain_classes}
     key = (source.function, *((name, id(each.value)) for name, each in static.items()), *plain.items())
-    if key not in to.module.function_ids:
-        try:
-            to.module.function_ids[key] = _add_function(source, static, plain, to), static
-        except NeedsInlining:
-            to.module.function_ids[key] = None, static
-    return to.module.function_ids[key][0]
+
+    def translated(key: Hashable, may_add_steps: bool) -> str | None:
+        if key not in to.module.function_ids:
+            try:
+                to.module.function_ids[key] = _add_function(source, static, plain, may_add_steps, to), static
+            except NeedsInlining:
+                to.module.function_ids[key] = None, static
+        return to.module.function_ids[key][0]
+
+    found = translated(key, may_add_steps=True)
+    if found is None and not may_inline and to.omissions.has_conversion_steps:
+        return translated((key, "without conversion steps"), may_add_steps=False)
+    return found
 
 
-def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to: Translator) -> str:
+def _add_function(
+    source: Source, static: Mapping[str, Known], types: _Hints, may_add_steps: bool, to: Translator
+) -> str:
     scope, hints = new_scope(source, source.tree, None, None), hints_of(source.function)
     scope.names.update(static)
     parameters = {name: scope.variable(name) for name in parameters_of(source.tree) if name not in static}
@@ -201,7 +213,7 @@ def _add_function(source: Source, static: Mapping[str, Known], types: _Hints, to
     body: ir.Block = []
     outer, accesses = to.context, len(to.accesses)
     activation = Activation(source.tree)
-    to.context = Context(scope, None, body, (*outer.calls, activation))
+    to.context = Context(scope, None, body, (*outer.calls, activation), may_add_steps=may_add_steps)
     try:
         to.statements(body_of(source.tree))
     finally:

@@ -60,6 +60,8 @@ def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Transla
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     record, members = record_of(kind), dict(own_members(kind))
     make = _maker(kind, arguments)
+    if make is None and _may_need_conversion(kind, arguments, node, to):
+        return _or_by_worker(kind, arguments, node, to)
     to.use(Operation.CONSTRUCTION, node, kind)
     for each in differences(kind):
         if Operation.CONSTRUCTION in each.operations and not members.keys() & CUSTOM_CONSTRUCTION:
@@ -118,6 +120,33 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
         made = instance
     return Computed(ir.last_of(*first, made), kind, make)
+
+
+def _may_need_conversion(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> bool:
+    """Whether a run builds this object of pydantic itself, and may meet a string that it cannot convert."""
+    if not validated_models.takes_conversion_step(kind, to):
+        return False
+    if (validation_of(kind) or record_of(kind)).validator or (library_of(kind) == "pydantic" and arguments.positional):
+        return False
+    fields = record_of(kind).fields
+    given = _given(kind, arguments, node, to)
+    if any(validated_models.converts_dict(operand, fields[name].type) for name, operand in given.items()):
+        return False
+    return any(
+        validated_models.may_convert_text(type_of(operand), fields[name].type) for name, operand in given.items()
+    )
+
+
+def _or_by_worker(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
+    keywords = dict(zip(signature_of(kind).parameters, arguments.positional, strict=False)) | arguments.keywords
+    return validated_models.or_by_worker(
+        kind,
+        keywords,
+        lambda saved: construct(kind, Arguments([], saved), node, to),
+        lambda saved: validated_models.from_keywords(kind, saved, node, to, is_rare=True),
+        node,
+        to,
+    )
 
 
 def _has_arbitrary_type(model: type, name: str) -> bool:

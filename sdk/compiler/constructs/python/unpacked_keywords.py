@@ -15,7 +15,7 @@ from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import Operation
-from konik.sdk.compiler.types import class_of
+from konik.sdk.compiler.types import Annotation, class_of
 from konik.sdk.values.annotations import may_be_none
 from konik.sdk.values.own_members import own_members
 from konik.sdk.values.records import Field, library_of, record_of, validation_of
@@ -44,9 +44,26 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
     if positional:
         raise to.refuse(node, f"{kind.__name__} takes keyword arguments only. Write {kind.__name__}(field=…)")
     row = tree.Keywords(kind.__name__, entries, None)
+    named = {name: each for name, each in keywords if name}
     if _needs_worker(kind):
-        return validated_models.from_row(kind, row, {name: each for name, each in keywords if name}, node, to)
-    return _model(kind, row, node, to)
+        return validated_models.from_row(kind, row, named, node, to)
+    return _model_or_step(kind, row, named, [type_of(each) for _, each in keywords], node, to)
+
+
+def _model_or_step(
+    kind: Any, row: tree.Expression, named: dict[str, Operand], given: list[Annotation], node: ast.Call, to: Translator
+) -> Operand:
+    has_text = any(validated_models.may_convert_text(annotation, kind) for annotation in given)
+    if not has_text or not validated_models.takes_conversion_step(kind, to):
+        return _model(kind, row, node, to)
+    return validated_models.or_by_worker(
+        kind,
+        {"row": Computed(row, dict)},
+        lambda saved: _model(kind, to.code(saved["row"], node), node, to),
+        lambda saved: validated_models.from_row(kind, to.code(saved["row"], node), named, node, to, is_rare=True),
+        node,
+        to,
+    )
 
 
 def _needs_worker(kind: Any) -> bool:
@@ -85,7 +102,7 @@ def model_validate(kind: Any, node: ast.Call, to: Translator) -> Operand:
     if not is_dict or needs_python or any(map(_conversion_problem, record_of(kind).fields.values())):
         return validated_models.from_value(kind, data, node, to)
     entries = [tree.Pair(tree.Star(to.code(data, node)), None)]
-    return _model(kind, tree.Keywords(kind.__name__, entries, None), node, to)
+    return _model_or_step(kind, tree.Keywords(kind.__name__, entries, None), {}, [type_of(data)], node, to)
 
 
 def _conversion_problem(field: Field) -> str | None:
