@@ -120,6 +120,8 @@ def next_waiter(key: str, names: list[str]) -> list[str]:
                     found.append(b.wait(key, timeout=timedelta()))
                 elif name == "queued":
                     found.append(queued.wait(key, timeout=timedelta()))
+                elif name == "own":
+                    found.append(own.wait(key, timeout=timedelta()))
                 elif name == "mail":
                     found.append(mail.wait(key, timeout=timedelta()))
                 elif name == "fresh":

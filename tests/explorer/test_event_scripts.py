@@ -43,6 +43,11 @@ SCRIPTS = {
     "held-at-failed-code": (
         "Script([Beside('calls'), Deadline([Wait('queued')])], [Interrupt('calls'), Start(), Time(), Pause()])"
     ),
+    "late-after-an-event": "Script([Wait('own')], [Start(), Send('own')])",
+    "late-after-a-timeout": "Script([Wait('own', has_timeout=True)], [Start(), Time()])",
+    "late-after-a-lost-race": "Script([First([Sleep()], [Wait('own')])], [Start(), Time()], TwoPartitions)",
+    "late-after-an-abort": "Script([Child([Wait('own')])], [Start(), Abort()], SmallBatches)",
+    "late-after-a-termination": "Script([Wait('own')], [Start(), Pause(), Terminate()], TwoPartitions)",
     "stuck": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
     "interrupt-during-a-restart": (
         "Script([Beside('waits'), Restart([Task()]), Wait()], "
