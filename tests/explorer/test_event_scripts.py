@@ -48,6 +48,9 @@ SCRIPTS = {
     "late-after-a-lost-race": "Script([First([Sleep()], [Wait('own')])], [Start(), Time()], TwoPartitions)",
     "late-after-an-abort": "Script([Child([Wait('own')])], [Start(), Abort()], SmallBatches)",
     "late-after-a-termination": "Script([Wait('own')], [Start(), Pause(), Terminate()], TwoPartitions)",
+    "late-after-a-branch-has-outlasted-its-run": (
+        "Script([First([Sleep()], [Wait('own')])], [Start(), Terminate()], SmallBatches)"
+    ),
     "stuck": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
     "interrupt-during-a-restart": (
         "Script([Beside('waits'), Restart([Task()]), Wait()], "

@@ -6,9 +6,11 @@ The waits for `own` guard their key, and only this rule sends that event by key.
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest, ResolveIncidentRequest
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.testing.engine import Refused
 from tests.explorer.constructs import Wait
 from tests.explorer.laws.events import available_events
@@ -17,9 +19,14 @@ from tests.explorer.laws.rules import rule
 SECOND_MS = 1_000
 
 
-def _has_ended_wait(ledger):
-    waits = (step for step in ledger.steps if step.kind == "external_event" and step.site and step.site.is_a(Wait))
-    return any(step.site.construct.event == "own" and step.outcome is not None for step in waits)
+def _has_ended_wait(ledger, cluster):
+    """A step has no key if an abort was raised before its wait began, and no outcome if a repair has replaced it."""
+    if not any(site.construct.event == "own" for site in ledger.program.find(Wait)):
+        return False
+    requests = (ListNodeRunsRequest(wf_run_id=WfRunId.FromString(run.id), limit=1_000) for run in ledger.runs)
+    steps = (step for request in requests for step in cluster.get("ListNodeRuns", request, NodeRunList).results)
+    waits = (step.external_event for step in steps if step.status in TERMINAL)
+    return any(wait.external_event_def_id.name == "own" and wait.HasField("correlation_key") for wait in waits)
 
 
 def _is_refused(cluster):
@@ -41,7 +48,7 @@ def _incidents(cluster):
 def late_event_is_refused_or_reported(t):
     after, cluster = t.after, t.cluster
     has_just_finished = after.outcome is not None and (t.before.outcome is None or not t.is_same_run)
-    if not has_just_finished or after.orphans or not after.is_connected or not after.runs or not _has_ended_wait(after):
+    if not has_just_finished or after.orphans or not after.is_connected or not _has_ended_wait(after, cluster):
         return
     with cluster.fork():
         is_refused = _is_refused(cluster)

@@ -3,7 +3,7 @@
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine.plan import further_waits
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.events import external_events, key_guards
+from konik.statemachine.runs.events import external_events, key_guards, receivers
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
 
@@ -37,6 +37,8 @@ def on_failed(at: At, due_ms: int | None) -> None:
     taker = _next_taker(at)
     if taker is None and not at.plan.node.failure_edges:  # The run fails here, and a rescue would wait again.
         taker = at.run
+    if taker is not None and receivers.is_over(taker):  # The branches of a terminated run can end after it.
+        taker = None
     # A timer fires before the commands of its millisecond, and a paused thread ends its wait later than that.
     ended_ms = at.run.now_ms if due_ms is None else min(at.run.now_ms, max(due_ms - 1, 1))
     key_guards.on_unanswered(at.run.context, at.node_run, taker, ended_ms)
