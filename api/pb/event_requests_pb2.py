@@ -30,7 +30,7 @@ from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/event_requests.proto\x12\x08konik.v1\x1a\x1dkonik/v1/external_event.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"V\n\x1aPutWorkflowEventDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12*\n\x0c\x63ontent_type\x18\x02 \x01(\x0b\x32\x14.konik.v1.ReturnType\"\xa9\x02\n\x1aPutExternalEventDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12@\n\x10retention_policy\x18\x02 \x01(\x0b\x32&.konik.v1.ExternalEventRetentionPolicy\x12/\n\x0c\x63ontent_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnTypeH\x00\x88\x01\x01\x12\x45\n\x17\x63orrelated_event_config\x18\x04 \x01(\x0b\x32\x1f.konik.v1.CorrelatedEventConfigH\x01\x88\x01\x01\x12\x16\n\rhides_content\x18\xa4\x08 \x01(\x08\x42\x0f\n\r_content_typeB\x1a\n\x18_correlated_event_config\"\xd3\x02\n\x17PutExternalEventRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12;\n\x15\x65xternal_event_def_id\x18\x02 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x11\n\x04guid\x18\x03 \x01(\tH\x00\x88\x01\x01\x12(\n\x07\x63ontent\x18\x05 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x1e\n\x11thread_run_number\x18\x06 \x01(\x05H\x01\x88\x01\x01\x12\x1e\n\x11node_run_position\x18\x07 \x01(\x05H\x02\x88\x01\x01\x12\x17\n\x0eneeds_receiver\x18\xf0\x15 \x01(\x08\x42\x07\n\x05_guidB\x14\n\x12_thread_run_numberB\x14\n\x12_node_run_positionJ\x04\x08\x04\x10\x05J\x04\x08\x08\x10\t\"\xb7\x01\n\x19PutCorrelatedEventRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\x12;\n\x15\x65xternal_event_def_id\x18\x02 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12(\n\x07\x63ontent\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\r\n\x04guid\x18\x9a\x08 \x01(\t\x12\x17\n\x0eneeds_receiver\x18\xf0\x15 \x01(\x08\"C\n\x1a\x44\x65leteExternalEventRequest\x12%\n\x02id\x18\x01 \x01(\x0b\x32\x19.konik.v1.ExternalEventId\"G\n\x1c\x44\x65leteCorrelatedEventRequest\x12\'\n\x02id\x18\x01 \x01(\x0b\x32\x1b.konik.v1.CorrelatedEventId\"h\n\x1d\x44\x65leteExternalEventDefRequest\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"h\n\x1d\x44\x65leteWorkflowEventDefRequest\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.WorkflowEventDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"\xb4\x01\n\x19\x41waitWorkflowEventRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x33\n\revent_def_ids\x18\x02 \x03(\x0b\x32\x1c.konik.v1.WorkflowEventDefId\x12<\n\x19workflow_events_to_ignore\x18\x03 \x03(\x0b\x32\x19.konik.v1.WorkflowEventIdb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/event_requests.proto\x12\x08konik.v1\x1a\x1dkonik/v1/external_event.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"V\n\x1aPutWorkflowEventDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12*\n\x0c\x63ontent_type\x18\x02 \x01(\x0b\x32\x14.konik.v1.ReturnType\"\xc2\x02\n\x1aPutExternalEventDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12@\n\x10retention_policy\x18\x02 \x01(\x0b\x32&.konik.v1.ExternalEventRetentionPolicy\x12/\n\x0c\x63ontent_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnTypeH\x00\x88\x01\x01\x12\x45\n\x17\x63orrelated_event_config\x18\x04 \x01(\x0b\x32\x1f.konik.v1.CorrelatedEventConfigH\x01\x88\x01\x01\x12\x16\n\rhides_content\x18\xa4\x08 \x01(\x08\x12\x17\n\x0ehas_class_code\x18\xc4\" \x01(\x08\x42\x0f\n\r_content_typeB\x1a\n\x18_correlated_event_config\"\xd3\x02\n\x17PutExternalEventRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12;\n\x15\x65xternal_event_def_id\x18\x02 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x11\n\x04guid\x18\x03 \x01(\tH\x00\x88\x01\x01\x12(\n\x07\x63ontent\x18\x05 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x1e\n\x11thread_run_number\x18\x06 \x01(\x05H\x01\x88\x01\x01\x12\x1e\n\x11node_run_position\x18\x07 \x01(\x05H\x02\x88\x01\x01\x12\x17\n\x0eneeds_receiver\x18\xf0\x15 \x01(\x08\x42\x07\n\x05_guidB\x14\n\x12_thread_run_numberB\x14\n\x12_node_run_positionJ\x04\x08\x04\x10\x05J\x04\x08\x08\x10\t\"\xb7\x01\n\x19PutCorrelatedEventRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\x12;\n\x15\x65xternal_event_def_id\x18\x02 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12(\n\x07\x63ontent\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\r\n\x04guid\x18\x9a\x08 \x01(\t\x12\x17\n\x0eneeds_receiver\x18\xf0\x15 \x01(\x08\"C\n\x1a\x44\x65leteExternalEventRequest\x12%\n\x02id\x18\x01 \x01(\x0b\x32\x19.konik.v1.ExternalEventId\"G\n\x1c\x44\x65leteCorrelatedEventRequest\x12\'\n\x02id\x18\x01 \x01(\x0b\x32\x1b.konik.v1.CorrelatedEventId\"h\n\x1d\x44\x65leteExternalEventDefRequest\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"h\n\x1d\x44\x65leteWorkflowEventDefRequest\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.WorkflowEventDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"\xb4\x01\n\x19\x41waitWorkflowEventRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x33\n\revent_def_ids\x18\x02 \x03(\x0b\x32\x1c.konik.v1.WorkflowEventDefId\x12<\n\x19workflow_events_to_ignore\x18\x03 \x03(\x0b\x32\x19.konik.v1.WorkflowEventIdb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -40,19 +40,19 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PUTWORKFLOWEVENTDEFREQUEST']._serialized_start=117
   _globals['_PUTWORKFLOWEVENTDEFREQUEST']._serialized_end=203
   _globals['_PUTEXTERNALEVENTDEFREQUEST']._serialized_start=206
-  _globals['_PUTEXTERNALEVENTDEFREQUEST']._serialized_end=503
-  _globals['_PUTEXTERNALEVENTREQUEST']._serialized_start=506
-  _globals['_PUTEXTERNALEVENTREQUEST']._serialized_end=845
-  _globals['_PUTCORRELATEDEVENTREQUEST']._serialized_start=848
-  _globals['_PUTCORRELATEDEVENTREQUEST']._serialized_end=1031
-  _globals['_DELETEEXTERNALEVENTREQUEST']._serialized_start=1033
-  _globals['_DELETEEXTERNALEVENTREQUEST']._serialized_end=1100
-  _globals['_DELETECORRELATEDEVENTREQUEST']._serialized_start=1102
-  _globals['_DELETECORRELATEDEVENTREQUEST']._serialized_end=1173
-  _globals['_DELETEEXTERNALEVENTDEFREQUEST']._serialized_start=1175
-  _globals['_DELETEEXTERNALEVENTDEFREQUEST']._serialized_end=1279
-  _globals['_DELETEWORKFLOWEVENTDEFREQUEST']._serialized_start=1281
-  _globals['_DELETEWORKFLOWEVENTDEFREQUEST']._serialized_end=1385
-  _globals['_AWAITWORKFLOWEVENTREQUEST']._serialized_start=1388
-  _globals['_AWAITWORKFLOWEVENTREQUEST']._serialized_end=1568
+  _globals['_PUTEXTERNALEVENTDEFREQUEST']._serialized_end=528
+  _globals['_PUTEXTERNALEVENTREQUEST']._serialized_start=531
+  _globals['_PUTEXTERNALEVENTREQUEST']._serialized_end=870
+  _globals['_PUTCORRELATEDEVENTREQUEST']._serialized_start=873
+  _globals['_PUTCORRELATEDEVENTREQUEST']._serialized_end=1056
+  _globals['_DELETEEXTERNALEVENTREQUEST']._serialized_start=1058
+  _globals['_DELETEEXTERNALEVENTREQUEST']._serialized_end=1125
+  _globals['_DELETECORRELATEDEVENTREQUEST']._serialized_start=1127
+  _globals['_DELETECORRELATEDEVENTREQUEST']._serialized_end=1198
+  _globals['_DELETEEXTERNALEVENTDEFREQUEST']._serialized_start=1200
+  _globals['_DELETEEXTERNALEVENTDEFREQUEST']._serialized_end=1304
+  _globals['_DELETEWORKFLOWEVENTDEFREQUEST']._serialized_start=1306
+  _globals['_DELETEWORKFLOWEVENTDEFREQUEST']._serialized_end=1410
+  _globals['_AWAITWORKFLOWEVENTREQUEST']._serialized_start=1413
+  _globals['_AWAITWORKFLOWEVENTREQUEST']._serialized_end=1593
 # @@protoc_insertion_point(module_scope)

@@ -18,18 +18,20 @@ class PutWorkflowEventDefRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ...) -> None: ...
 
 class PutExternalEventDefRequest(_message.Message):
-    __slots__ = ("name", "retention_policy", "content_type", "correlated_event_config", "hides_content")
+    __slots__ = ("name", "retention_policy", "content_type", "correlated_event_config", "hides_content", "has_class_code")
     NAME_FIELD_NUMBER: _ClassVar[int]
     RETENTION_POLICY_FIELD_NUMBER: _ClassVar[int]
     CONTENT_TYPE_FIELD_NUMBER: _ClassVar[int]
     CORRELATED_EVENT_CONFIG_FIELD_NUMBER: _ClassVar[int]
     HIDES_CONTENT_FIELD_NUMBER: _ClassVar[int]
+    HAS_CLASS_CODE_FIELD_NUMBER: _ClassVar[int]
     name: str
     retention_policy: _external_event_pb2.ExternalEventRetentionPolicy
     content_type: _values_pb2.ReturnType
     correlated_event_config: _external_event_pb2.CorrelatedEventConfig
     hides_content: bool
-    def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ..., hides_content: _Optional[bool] = ...) -> None: ...
+    has_class_code: bool
+    def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ..., hides_content: _Optional[bool] = ..., has_class_code: _Optional[bool] = ...) -> None: ...
 
 class PutExternalEventRequest(_message.Message):
     __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content", "thread_run_number", "node_run_position", "needs_receiver")

@@ -38,13 +38,14 @@ class ExternalEvent(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: _Optional[bool] = ..., handler_thread_number: _Optional[int] = ..., dropped_reason: _Optional[str] = ..., outlives_run: _Optional[bool] = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ...) -> None: ...
 
 class ExternalEventDef(_message.Message):
-    __slots__ = ("id", "created_at", "retention_policy", "type_information", "correlated_event_config", "hides_content", "strict_readers", "declared")
+    __slots__ = ("id", "created_at", "retention_policy", "type_information", "correlated_event_config", "hides_content", "has_class_code", "strict_readers", "declared")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     RETENTION_POLICY_FIELD_NUMBER: _ClassVar[int]
     TYPE_INFORMATION_FIELD_NUMBER: _ClassVar[int]
     CORRELATED_EVENT_CONFIG_FIELD_NUMBER: _ClassVar[int]
     HIDES_CONTENT_FIELD_NUMBER: _ClassVar[int]
+    HAS_CLASS_CODE_FIELD_NUMBER: _ClassVar[int]
     STRICT_READERS_FIELD_NUMBER: _ClassVar[int]
     DECLARED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.ExternalEventDefId
@@ -53,9 +54,10 @@ class ExternalEventDef(_message.Message):
     type_information: _values_pb2.ReturnType
     correlated_event_config: CorrelatedEventConfig
     hides_content: bool
+    has_class_code: bool
     strict_readers: _containers.RepeatedScalarFieldContainer[str]
     declared: DeclaredEvent
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., retention_policy: _Optional[_Union[ExternalEventRetentionPolicy, _Mapping]] = ..., type_information: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[CorrelatedEventConfig, _Mapping]] = ..., hides_content: _Optional[bool] = ..., strict_readers: _Optional[_Iterable[str]] = ..., declared: _Optional[_Union[DeclaredEvent, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., retention_policy: _Optional[_Union[ExternalEventRetentionPolicy, _Mapping]] = ..., type_information: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[CorrelatedEventConfig, _Mapping]] = ..., hides_content: _Optional[bool] = ..., has_class_code: _Optional[bool] = ..., strict_readers: _Optional[_Iterable[str]] = ..., declared: _Optional[_Union[DeclaredEvent, _Mapping]] = ...) -> None: ...
 
 class DeclaredEvent(_message.Message):
     __slots__ = ("has_handler", "waiting_workflows")

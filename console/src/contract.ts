@@ -818,6 +818,7 @@ export interface ExternalEventDef {
   typeInformation?: ReturnType;
   correlatedEventConfig?: CorrelatedEventConfig;
   hidesContent?: boolean;
+  hasClassCode?: boolean;
   strictReaders?: string[];
   declared?: DeclaredEvent;
 }
@@ -2203,6 +2204,7 @@ export interface PutExternalEventDefRequest {
   contentType?: ReturnType;
   correlatedEventConfig?: CorrelatedEventConfig;
   hidesContent?: boolean;
+  hasClassCode?: boolean;
 }
 
 export interface PutExternalEventRequest {

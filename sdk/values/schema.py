@@ -145,6 +145,14 @@ def _holds(annotation: Any, marking: Marking) -> bool:
         return any(isinstance(shape, Enveloped) and marking in shape.marking for shape in shapes)
 
 
+def has_varying_default(annotation: Any) -> bool:
+    """Whether a record in the type has a default that can differ each time, such as the time or a random id."""
+    with _reading(annotation):
+        shapes = walk(shape_of(annotation, Dialect.VARIABLE), _parts_and_subclasses)
+        fields = (slot.field for shape in shapes if isinstance(shape, RecordShape) for slot in shape.slots.values())
+        return any(field.factory is not None and not has_constant_default(field) for field in fields)
+
+
 def has_mask(root: Shape) -> bool:
     return any(shape.is_masked for shape in walk(root, _parts_and_subclasses))
 

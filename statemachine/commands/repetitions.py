@@ -12,6 +12,7 @@ from typing import Final
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import VALIDATED
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.programs.codec.records import FINAL_KEY
@@ -33,12 +34,12 @@ def refuses_other_content(context: Context, event_def: ExternalEventDef) -> bool
     return event_def.HasField("declared") and version.REUSED_EVENT_IDS.is_active(context.txn)
 
 
-def is_compared(context: Context, event_def: ExternalEventDef, content: VariableValue) -> bool:
+def is_compared(event_def: ExternalEventDef, content: VariableValue) -> bool:
     """Returns whether this is a sender's plain content, which an honest repetition cannot change.
 
     Equal `Stored` or `Sealed` values have different envelopes, and a class's code can build another value each time.
     """
-    if event_def.type_information.return_type.masked or content.claim:
+    if event_def.type_information.return_type.masked or event_def.has_class_code or content.claim == VALIDATED:
         return False
     raw = content.SerializeToString(deterministic=True)
     return not any(mark in raw for mark in _MARKS)
@@ -46,7 +47,7 @@ def is_compared(context: Context, event_def: ExternalEventDef, content: Variable
 
 def plain_digest(context: Context, event_def: ExternalEventDef, content: VariableValue) -> bytes:
     """Returns a digest in which the order of an object's members does not count. It is empty if nothing is compared."""
-    if not is_compared(context, event_def, content):
+    if not is_compared(event_def, content):
         return b""
     shown = visible(deepcopy(without_unset(content)))
     if text := shown.json_obj or shown.json_arr:

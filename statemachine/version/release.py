@@ -258,6 +258,7 @@ _ADDED_IN_8: Final = {
 _ADDED_IN_9: Final = {
     "ExpireResults": "node nonce last_number",
     "DeleteWebhookRequest": "force",
+    "PutExternalEventDefRequest": "has_class_code",
     "DeliverWebhookRequest": "excerpt",
     "WebhookExcerpt": "body_bytes selection lacks_content",
     "VariableValue": "omitted_bytes",

@@ -1,10 +1,11 @@
 """None is no key, and an event's id stands for one content."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
+from uuid import UUID, uuid4
 
 import pytest
-from pydantic import BaseModel, field_validator
+from pydantic import BaseModel, Field, field_validator
 
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
@@ -151,11 +152,31 @@ class Receipt(BaseModel):
         return text.strip()
 
 
-def test_a_value_that_the_code_of_a_class_has_built_is_not_compared():
-    cluster, event, run = waiting_for(Receipt)
+@dataclass
+class Stamped:
+    text: str
+    id: UUID = field(default_factory=uuid4)
+
+
+class Plain(BaseModel):
+    text: str
+    tags: list[str] = Field(default_factory=list)
+
+
+@pytest.mark.parametrize("kind", [Receipt, Stamped])
+def test_a_value_that_the_code_of_a_class_has_built_is_not_compared(kind):
+    cluster, event, run = waiting_for(kind)
     for text in "xy":
-        cluster.send(event, "a", Receipt(text=text), id="1")
+        cluster.send(event, "a", kind(text=text), id="1")
     assert run.status == "COMPLETED"
+
+
+def test_a_model_without_code_is_compared():
+    cluster, event, _ = waiting_for(Plain)
+    cluster.send(event, "a", Plain(text="x"), id="1")
+    cluster.send(event, "a", Plain(text="x", tags=[]), id="1")
+    with pytest.raises(FailedPrecondition, match="other content"):
+        cluster.send(event, "a", Plain(text="y"), id="1")
 
 
 def test_an_id_from_before_the_upgrade_is_still_recognised():

@@ -52,6 +52,7 @@ def put_external_event_def(context: Context, request: PutExternalEventDefRequest
 def _external_event_def(request: PutExternalEventDefRequest) -> ExternalEventDef:
     event_def = ExternalEventDef(retention_policy=request.retention_policy, hides_content=request.hides_content)
     event_def.id.name = request.name
+    event_def.has_class_code = request.has_class_code
     if request.HasField("content_type"):
         event_def.type_information.CopyFrom(request.content_type)
     if request.HasField("correlated_event_config"):

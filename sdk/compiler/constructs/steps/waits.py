@@ -141,6 +141,10 @@ def define(event: primitives.Event[Any], node: ast.AST, to: Translator) -> None:
     config = CorrelatedEventConfig(delete_after_first_correlation=True, queue_limit=event.queue)
     definition = PutExternalEventDefRequest(name=event.name, content_type=_content_type(event.content, node, to))
     definition.hides_content = definition.content_type.return_type.masked
+    if event.content is not NoneType:
+        definition.has_class_code = bool(rules.needing_python(event.content)) or schema.has_varying_default(
+            event.content
+        )
     if event.expires is not None:  # One setting is for events with a key, and the other for those sent to a run.
         config.ttl_seconds = definition.retention_policy.seconds_after_put = math.ceil(event.expires.total_seconds())
     definition.correlated_event_config.CopyFrom(config)
