@@ -3,6 +3,7 @@
 import hashlib
 import multiprocessing
 import os
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final
 from weakref import WeakKeyDictionary
@@ -11,6 +12,7 @@ from konik.sdk.errors import SettingError, WorkerError
 from konik.sdk.language.rehearsal import is_in_thread_of_task
 from konik.sdk.language.retries import SkippedWork
 from konik.sdk.language.task_context import WORKER_PID, TaskContext, is_detached, task_context
+from konik.sdk.outbox.loops import Call
 
 IGNORING: Final = {"sqlite": "OR IGNORE", "mysql": "IGNORE", "mariadb": "IGNORE"}
 """The word after INSERT that skips a duplicate key, for the databases on which a savepoint would do harm.
@@ -22,12 +24,12 @@ _ASKED: Final = WeakKeyDictionary[TaskContext, set[tuple[str, str]]]()
 """The databases and parts for which each attempt has called `once`."""
 
 
-def once_key(part: str) -> str | None:
+def once_key(part: str | None) -> str | None:
     """Returns the key of a part of the current task call, or None outside a worker, where nothing is repeated.
 
     Raises WorkerError if the caller may work for a task that it cannot name.
     """
-    if not isinstance(part, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+    if not isinstance(part, str | None):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"the part of once() is a string, not {type(part).__name__}; write str(…)")
     context = task_context()
     has_task = bool(context.task_run_id.task_guid)
@@ -39,21 +41,29 @@ def once_key(part: str) -> str | None:
         )
     if not has_task:
         return None
-    return hashlib.sha256(f"{context.idempotency_key}\0{part}".encode(errors="surrogatepass")).hexdigest()
+    return hashlib.sha256(f"{context.idempotency_key}\0{part or ''}".encode(errors="surrogatepass")).hexdigest()
 
 
-def checked_answer(database: str, part: str, is_first: bool) -> bool:
+def checked_answer(database: str, part: str | None, is_first: bool, calls: Iterable[Call]) -> bool:
     """Returns the answer of `once`. Raises SkippedWork if it would skip a part that this attempt has used before.
 
-    An attempt may repeat a transaction that was rolled back, because its key is then gone.
+    An attempt may repeat a transaction that was rolled back, because its key is then gone. It also raises instead of
+    skipping a transaction without a part if one of the `calls` that lead to it is in a loop, because an earlier attempt
+    may have recorded the key for another item.
     """
     asked = _ASKED.setdefault(task_context(), set())
-    if (database, part) in asked and not is_first:
+    if (database, part or "") in asked and not is_first:
         raise SkippedWork(
             "the task has called outbox.once() twice for one part, which would skip the second transaction. Give each "
             "transaction its own part, such as the customer's id in a loop: outbox.once(…, part=str(customer))"
         )
-    asked.add((database, part))
+    if not is_first and part is None and (looping := next(filter(Call.can_repeat, calls), None)) is not None:
+        raise SkippedWork(
+            f"outbox.once() has no part, and is called in a loop at {looping.code.co_filename}:{looping.line}, so an "
+            "earlier attempt may have committed another item's transaction. Give each transaction its own part, such "
+            "as outbox.once(…, part=str(customer)). If the loop only retries one transaction, pass a constant part"
+        )
+    asked.add((database, part or ""))
     return is_first
 
 

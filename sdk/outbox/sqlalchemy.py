@@ -21,6 +21,7 @@ from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
 from konik.sdk.outbox.commands import Command, Send, Start, Startable, starts_of
+from konik.sdk.outbox.loops import calls_of_task
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row
 from konik.sdk.outbox.sqlalchemy_transactions import Database, require_transaction
@@ -147,18 +148,20 @@ class Outbox(BaseOutbox):
         return self._add(session, [Send(event, key, content, id, self._tenant, needs_receiver)], None)
 
     @overload
-    def once(self, session: Blocking, part: str = "") -> bool: ...
+    def once(self, session: Blocking, part: str | None = None) -> bool: ...
     @overload
-    def once(self, session: Async, part: str = "") -> Coroutine[Any, Any, bool]: ...
-    def once(self, session: Any, part: str = "") -> Any:
+    def once(self, session: Async, part: str | None = None) -> Coroutine[Any, Any, bool]: ...
+    def once(self, session: Any, part: str | None = None) -> Any:
         """In a task: returns False if an earlier attempt has committed this transaction: `if outbox.once(session): …`.
 
         A task with several transactions names each with a `part`. Outside a worker, it returns True.
         """
         key = once_key(part)
+        calls = list(calls_of_task())  # An async session runs `record` on another stack.
 
         def record(connection: sa.Connection) -> bool:
-            return key is None or checked_answer(self._database.name(connection), part, self._record(key, connection))
+            database = self._database.name(connection)
+            return key is None or checked_answer(database, part, self._record(key, connection), calls)
 
         answer = self._in_transaction(session, self._once, record)
         return answer if isinstance(answer, bool) else _Unawaited(answer)

@@ -22,6 +22,7 @@ from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
 from konik.sdk.outbox.commands import Command, Send, Start, Startable, starts_of
+from konik.sdk.outbox.loops import calls_of_task
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import ONCE_TABLE, Change, Row
 
@@ -75,7 +76,7 @@ class Outbox(BaseOutbox):
         """Sends an event like `client.send`, once the transaction has committed, and in order for its key."""
         self._add(Send(event, key, content, id, self._tenant, needs_receiver))
 
-    def once(self, part: str = "") -> bool:
+    def once(self, part: str | None = None) -> bool:
         """In a task: returns False if an earlier attempt has committed this transaction: `if outbox.once(): …`.
 
         A task with several transactions names each with a `part`. Outside a worker, it returns True.
@@ -86,7 +87,7 @@ class Outbox(BaseOutbox):
                 f"outbox.once() would commit before the task's work; put both inside `with transaction.{block}:`"
             )
         _require_shared_fate(self._using)
-        return (key := once_key(part)) is None or checked_answer(self._using, part, self._record(key))
+        return (key := once_key(part)) is None or checked_answer(self._using, part, self._record(key), calls_of_task())
 
     def _record(self, key: str) -> bool:
         """It must not read first. SQLite would then refuse to wait for a writer, and a snapshot could lack the key."""

@@ -41,7 +41,7 @@ def test_an_async_session_and_an_async_engine(app, database, cluster):
             await outbox.send(connection, added, "ada", 3)
             for is_first in (True, False):
                 with attempt():
-                    assert await outbox.once(connection) is is_first
+                    assert await outbox.once(connection, "fee") is is_first
             assert await outbox.prune(connection, timedelta()) == 1
         assert await outbox.flush(cluster.client()) == 3
         await engine.dispose()
@@ -84,8 +84,8 @@ def test_a_transaction_whose_rows_no_relay_would_read_is_refused(app, database, 
     app.metadata.create_all(other)
     for is_first in (True, False):
         with attempt(), other.begin() as connection, app.engine.begin() as own:
-            assert app.outbox.once(connection) is is_first, "a key needs no relay"
-            assert app.outbox.once(own) is is_first, "each database has its own keys"
+            assert app.outbox.once(connection, "fee") is is_first, "a key needs no relay"
+            assert app.outbox.once(own, "fee") is is_first, "each database has its own keys"
 
 
 @only_sqlalchemy

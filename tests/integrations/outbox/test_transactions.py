@@ -20,6 +20,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.outbox import commands
+from konik.sdk.outbox.loops import calls_of_task
 from konik.sdk.values.markers import Sealed, Stored
 from konik.sdk.values.settings import configure_values
 from konik.statemachine import limits
@@ -214,6 +215,83 @@ def test_a_loop_without_parts_is_not_retried(app):
     cluster.skip(timedelta(hours=1))
     with pytest.raises(RunFailed, match="twice for one part"):
         _ = run.result
+
+
+def in_a_for_loop(unpaid, pay):
+    for customer in unpaid():
+        pay(customer)
+
+
+def in_a_while_loop(unpaid, pay):
+    while customers := unpaid():
+        try:
+            pay(customers[0])
+        except KeyError:
+            continue
+
+
+def in_a_comprehension(unpaid, pay):
+    return [pay(customer) for customer in unpaid()]
+
+
+def in_a_retry_loop(unpaid, pay):
+    for _ in range(3):
+        try:
+            pay("ada")
+            break
+        except KeyError:
+            continue
+
+
+def after_a_loop(unpaid, pay):
+    for customer in ("bob", "ada"):
+        last = customer
+    pay(last)
+
+
+def crashing_after_a_commit(app, loop):
+    """Returns a job whose first attempt crashes after its first transaction."""
+
+    def pay(customer):
+        with app.transaction() as transaction:
+            if transaction.once():
+                transaction.sql(f"INSERT INTO ledger VALUES ('{customer}')")
+        if task_context().attempt_number == 0:
+            raise ConnectionError("the mail server is down")
+
+    def credit_all() -> None:
+        loop(lambda: sorted({"ada", "bob"} - set(app.ledger())), pay)
+
+    cluster = Cluster(job := task(credit_all))
+    run = cluster.start(job)
+    cluster.skip(timedelta(hours=1))
+    return run
+
+
+@pytest.mark.parametrize("loop", [in_a_for_loop, in_a_while_loop, in_a_comprehension])
+def test_a_retry_does_not_skip_the_last_item_of_a_loop_without_parts(app, loop):
+    with pytest.raises(RunFailed, match=r"has no part, and is called in a loop at .*test_transactions.py:\d+"):
+        _ = crashing_after_a_commit(app, loop).result
+
+
+@pytest.mark.parametrize("loop", [in_a_retry_loop, after_a_loop])
+def test_a_retry_skips_the_only_transaction_of_a_task(app, loop):
+    assert crashing_after_a_commit(app, loop).status == "COMPLETED"
+    assert app.ledger() == ["ada"]
+
+
+def test_an_await_is_no_loop():
+    async def innermost():
+        return [call.can_repeat() for call in calls_of_task()]
+
+    async def awaiting():
+        async with asyncio.timeout(60):
+            return await innermost()
+
+    async def looping():
+        return [await awaiting() for _ in range(1)][0]
+
+    assert asyncio.run(looping())[1:] == [False, True]
 
 
 def test_a_part_that_one_attempt_uses_for_two_transactions_is_an_error(app):
