@@ -209,7 +209,7 @@ async def _known_versions(
     """Returns the version that has each workflow's code, or None for new code, and those of them that are current."""
     found = dict[str, WfSpec | None]()
     staying = list[WfSpec]()
-    replaced = dict[str, WfSpecId]()
+    family = {workflow.request.name: workflow.request for workflow in workflows if not workflow.is_declaration}
     requests = [workflow.request for workflow in workflows]
     currents = await concurrently(client, partial(_readable_version, client), [request.name for request in requests])
     for request, current in zip(requests, currents, strict=True):
@@ -219,10 +219,7 @@ async def _known_versions(
         if known is not None and current is not None and known.id == current.id:
             known = await superseded.version_with_notes(client, request, current)
         elif known is None and current is not None:
-            started = {node.run_child_wf.wf_spec_name for node in nodes_of(request)}
-            children = [id for name, id in replaced.items() if name in started]
-            if (known := await superseded.version_of(client, request, current, children)) is not None:
-                replaced[request.name] = known.id
+            known = await superseded.version_of(client, request, current, family)
         found[request.name] = known
         if known is not None and known is current:
             staying.append(known)

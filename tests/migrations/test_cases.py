@@ -6,7 +6,7 @@ import pytest
 
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
-from tests.migrations.comparison import Case, Version, replayed
+from tests.migrations.comparison import Case, Comparison, Version, replayed
 from tests.migrations.edits import Edit
 from tests.migrations.programs import DEFINITIONS, HEADER
 from tests.migrations.written_cases import moved, version
@@ -593,3 +593,20 @@ def test_a_run_moves_while_it_compensates_after_an_abort_at_its_exit():
     sources = (version(f"{handler}\npaid.wait(key)\nundo(slow, 1)\nreturn {each}", "").source for each in (1, 2))
     versions = (Version(each.replace("(key: str) -> None:\n    @", "(key: str) -> int:\n    @")) for each in sources)
     moved(versions, (10, "interrupt", "poked", "text"), (20, "send", "paid", "text"), (30, "abort"), (60, MOVE))
+
+
+def test_a_twin_from_before_an_upgrade_starts_the_new_child_although_a_replaced_parent_has_its_source():
+    """The SDK took the third version for the first, which starts the old child, so the twin ran old code."""
+
+    def with_child(child_body, body):
+        child = f"@workflow\ndef child(key: str) -> None:\n    {child_body}\n@workflow"
+        return Version(version(body, "").source.replace("@workflow", child))
+
+    first = with_child("slow(1)", "child(key)")
+    comparison = Comparison(first, [KEY], scripts.close, 6)
+    comparison.add(with_child("slow(1)", "child(key)\nnote(key)"))
+    comparison.add(new_child := with_child("slow(1)\n    note(key)", "child(key)"))
+    (index,) = comparison.use(((30, "upgrade", 6), (60, MOVE)))
+    comparison.check((index, new_child))
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved"] == 1
