@@ -54,7 +54,7 @@ class UserTaskField(_message.Message):
     def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., description: _Optional[str] = ..., display_name: _Optional[str] = ..., required: _Optional[bool] = ...) -> None: ...
 
 class UserTaskRun(_message.Message):
-    __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first", "successor_run_id", "is_secret", "is_erased", "vote_comments", "guest", "guest_upload_bytes", "seats", "answered_seats", "has_draft")
+    __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first", "successor_run_id", "is_secret", "is_erased", "vote_comments", "guest", "guest_upload_bytes", "readable_parts", "seats", "answered_seats", "has_draft")
     class ResultsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -100,6 +100,7 @@ class UserTaskRun(_message.Message):
     VOTE_COMMENTS_FIELD_NUMBER: _ClassVar[int]
     GUEST_FIELD_NUMBER: _ClassVar[int]
     GUEST_UPLOAD_BYTES_FIELD_NUMBER: _ClassVar[int]
+    READABLE_PARTS_FIELD_NUMBER: _ClassVar[int]
     SEATS_FIELD_NUMBER: _ClassVar[int]
     ANSWERED_SEATS_FIELD_NUMBER: _ClassVar[int]
     HAS_DRAFT_FIELD_NUMBER: _ClassVar[int]
@@ -134,10 +135,11 @@ class UserTaskRun(_message.Message):
     vote_comments: _containers.RepeatedCompositeFieldContainer[UserTaskEvent]
     guest: str
     guest_upload_bytes: int
+    readable_parts: _containers.RepeatedScalarFieldContainer[str]
     seats: int
     answered_seats: int
     has_draft: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_secret: _Optional[bool] = ..., is_erased: _Optional[bool] = ..., vote_comments: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., guest: _Optional[str] = ..., guest_upload_bytes: _Optional[int] = ..., seats: _Optional[int] = ..., answered_seats: _Optional[int] = ..., has_draft: _Optional[bool] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_secret: _Optional[bool] = ..., is_erased: _Optional[bool] = ..., vote_comments: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., guest: _Optional[str] = ..., guest_upload_bytes: _Optional[int] = ..., readable_parts: _Optional[_Iterable[str]] = ..., seats: _Optional[int] = ..., answered_seats: _Optional[int] = ..., has_draft: _Optional[bool] = ...) -> None: ...
 
 class FirstForm(_message.Message):
     __slots__ = ("id", "scheduled_time", "distinct")

@@ -529,7 +529,7 @@ class ThrowEventNode(_message.Message):
     def __init__(self, event_def_id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class UserTaskNode(_message.Message):
-    __slots__ = ("user_task_def_name", "user_group", "user_id", "actions", "user_task_def_version", "notes", "on_cancellation_exception_name", "title", "shown", "hidden", "initial", "excluded", "distinct", "escalations", "due", "fixed", "secret_fields", "is_secret", "guest")
+    __slots__ = ("user_task_def_name", "user_group", "user_id", "actions", "user_task_def_version", "notes", "on_cancellation_exception_name", "title", "shown", "hidden", "initial", "excluded", "distinct", "escalations", "due", "fixed", "secret_fields", "is_secret", "guest", "readable_parts")
     USER_TASK_DEF_NAME_FIELD_NUMBER: _ClassVar[int]
     USER_GROUP_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -549,6 +549,7 @@ class UserTaskNode(_message.Message):
     SECRET_FIELDS_FIELD_NUMBER: _ClassVar[int]
     IS_SECRET_FIELD_NUMBER: _ClassVar[int]
     GUEST_FIELD_NUMBER: _ClassVar[int]
+    READABLE_PARTS_FIELD_NUMBER: _ClassVar[int]
     user_task_def_name: str
     user_group: _expressions_pb2.VariableAssignment
     user_id: _expressions_pb2.VariableAssignment
@@ -568,7 +569,8 @@ class UserTaskNode(_message.Message):
     secret_fields: _containers.RepeatedScalarFieldContainer[str]
     is_secret: bool
     guest: _expressions_pb2.VariableAssignment
-    def __init__(self, user_task_def_name: _Optional[str] = ..., user_group: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., user_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., actions: _Optional[_Iterable[_Union[_expressions_pb2.UTActionTrigger, _Mapping]]] = ..., user_task_def_version: _Optional[int] = ..., notes: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., on_cancellation_exception_name: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., title: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shown: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., hidden: _Optional[_Iterable[str]] = ..., initial: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., excluded: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., distinct: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalationDef, _Mapping]]] = ..., due: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., fixed: _Optional[_Iterable[str]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., is_secret: _Optional[bool] = ..., guest: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    readable_parts: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, user_task_def_name: _Optional[str] = ..., user_group: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., user_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., actions: _Optional[_Iterable[_Union[_expressions_pb2.UTActionTrigger, _Mapping]]] = ..., user_task_def_version: _Optional[int] = ..., notes: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., on_cancellation_exception_name: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., title: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shown: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., hidden: _Optional[_Iterable[str]] = ..., initial: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., excluded: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., distinct: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalationDef, _Mapping]]] = ..., due: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., fixed: _Optional[_Iterable[str]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., is_secret: _Optional[bool] = ..., guest: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., readable_parts: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class UserTaskEscalationDef(_message.Message):
     __slots__ = ("delay_seconds", "user_id", "user_group")

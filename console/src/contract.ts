@@ -3954,6 +3954,7 @@ export interface UserTaskNode {
   secretFields?: string[];
   isSecret?: boolean;
   guest?: VariableAssignment;
+  readableParts?: string[];
 }
 
 export interface UserTaskNodeRun {
@@ -3993,6 +3994,7 @@ export interface UserTaskRun {
   voteComments?: UserTaskEvent[];
   guest?: string;
   guestUploadBytes?: string;
+  readableParts?: string[];
   seats?: number;
   answeredSeats?: number;
   hasDraft?: boolean;

@@ -62,7 +62,8 @@ def _stored(record: OutputTopicRecord, of: Any) -> tuple[VariableValue | None, b
             for name, value in record.user_task_run.results.items():
                 field = answer.struct.struct.fields[name]
                 field.value.CopyFrom(value)
-                field.masked = name in record.user_task_run.secret_fields and value == masked_values.MASK
+                has_mask = masked_values.MASK.str in (value.str or value.json_obj or value.json_arr)
+                field.masked = name in record.user_task_run.secret_fields and has_mask
             return answer if record.user_task_run.status == DONE else None, False
         case kind:  # An event is masked if its type is.
             return getattr(record, str(kind)).content, False

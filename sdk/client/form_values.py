@@ -20,6 +20,7 @@ from konik.api.programs.json_schema import Schema, has_keyword, parts_of
 from konik.sdk.client.marked_places import is_enclosed
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.resources.input_types import LocalFile
+from konik.sdk.resources.masked_values import MASK
 from konik.sdk.values.codec import times
 from konik.sdk.values.codec.enclosure import marking_of_envelope
 from konik.sdk.values.codec.messages import document_of
@@ -128,7 +129,7 @@ def missed_patterns(schema: str, results: Mapping[str, VariableValue]) -> dict[s
 
 
 def _missed(root: Schema, schema: Schema, document: Document, path: str) -> Iterator[tuple[str, str]]:
-    if document == schema.get("default"):
+    if document == schema.get("default") or (document == MASK.str and has_keyword(root, schema, "x-masked")):
         return
     if "$ref" in schema or "anyOf" in schema:
         members = [each for each in parts_of(root, schema) if each.get("type") != "null"]

@@ -2,13 +2,13 @@
 
 import json
 import typing
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from types import NoneType
 from typing import Annotated, Any
 
 from konik.sdk.values import schema
 from konik.sdk.values.annotations import Var, bare, is_union, resolved
-from konik.sdk.values.markers import Fixed
+from konik.sdk.values.markers import Fixed, marking_of
 from konik.sdk.values.records import is_record, record_of
 
 _Keys = tuple[str | None, ...]
@@ -47,15 +47,41 @@ def readable_paths(annotation: Any) -> list[str]:
     return [json.dumps(keys) for keys in _readable(annotation, ()) if keys]
 
 
-def _readable(annotation: Any, keys: _Keys) -> Iterator[_Keys]:
+def readable_parts(form: type) -> list[str]:
+    """Returns `UserTaskNode.readable_parts`. Unlike an input, a form shows the rows of a table."""
+    secrets = (field for field in record_of(form).fields.values() if schema.is_masked(field.type))
+    return [json.dumps(keys) for field in secrets for keys in _readable(field.type, (field.written,), has_items=True)]
+
+
+def _readable(annotation: Any, keys: _Keys, *, has_items: bool = False) -> Iterator[_Keys]:
     if not schema.is_masked(annotation):
         yield keys
         return
     members = opened(annotation)[1]
-    kind: Any = bare(members[0]) if len(members) == 1 and not _is_masked(annotation) else None
-    if is_record(kind) and not type.__subclasses__(kind) and len(keys) < _DEPTH_MAX:
+    if len(members) != 1 or _is_masked(annotation) or len(keys) >= _DEPTH_MAX:
+        return
+    if has_items and marking_of(annotation):
+        return
+    kind: Any = bare(members[0])
+    if is_record(kind) and not type.__subclasses__(kind):
         for field in record_of(kind).fields.values():
-            yield from _readable(field.type, (*keys, field.written))
+            yield from _readable(field.type, (*keys, field.written), has_items=has_items)
+    elif has_items and (item := _item_type(kind)) is not None:
+        yield from _readable(item, (*keys, None), has_items=True)
+
+
+def _item_type(collection: Any) -> Any:
+    """Returns None for any type but a sequence, or a dict whose keys are not masked."""
+    origin = typing.get_origin(collection)
+    match typing.get_args(collection):
+        case [item] if origin in (list, Sequence):
+            return item
+        case [item, rest] if origin is tuple and rest is ...:
+            return item
+        case [key, item] if origin in (dict, Mapping) and not schema.is_masked(key):
+            return item
+        case _:
+            return None
 
 
 def _is_masked(annotation: Any) -> bool:

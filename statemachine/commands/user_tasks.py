@@ -397,6 +397,8 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
         _assign(_thread_position(context, task), task, user, _group_of(task), "")
     form_masks.list_secrets(context, task)
     results = _ingest_results(context, deepcopy(form_secrets.restored(task, request.results)))
+    if wrong := form_secrets.unrecognised_rows(task, results):  # The draft would replace their masked values.
+        raise wrong_fields(f"the draft does not fit the form {task.user_task_def_id.name}", wrong)
     _drop_drafts(context, task, results)
     task.results.clear()
     saved = _add_event(context, task).saved

@@ -126,7 +126,7 @@ _FIELDS_BY_LIMIT: Final = {
         Cut.restored_from Founding.id Founding.name Founding.predecessor
         PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
         UserTaskField.description UserTaskField.display_name Edge.label UserTaskNode.hidden[]
-        UserTaskNode.fixed[] UserTaskNode.secret_fields[] ThreadVarDef.readable[]
+        UserTaskNode.fixed[] UserTaskNode.secret_fields[] UserTaskNode.readable_parts[] ThreadVarDef.readable[]
         AssignUserTaskRunRequest.user_id AssignUserTaskRunRequest.user_group CompleteUserTaskRunRequest.user_id
         SaveUserTaskRunProgressRequest.user_id PutUserTaskRunCommentRequest.user_id
         EditUserTaskRunCommentRequest.user_id DeleteUserTaskRunCommentRequest.user_id
@@ -241,8 +241,8 @@ _FIELDS_BY_LIMIT: Final = {
         TaskNode.omitted
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers ThreadGroup.counts
-        UserTaskNode.hidden UserTaskNode.fixed UserTaskNode.secret_fields ThreadVarDef.readable
-        PutStandaloneTaskRequest.searchable
+        UserTaskNode.hidden UserTaskNode.fixed UserTaskNode.secret_fields UserTaskNode.readable_parts
+        ThreadVarDef.readable PutStandaloneTaskRequest.searchable
         UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs Restart.inputs
         RunChildWfNode.passed RunChildWfNode.defaulted Node.action_defaults Node.default_digests
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries

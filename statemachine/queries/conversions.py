@@ -211,7 +211,7 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
         if not conversion.needs_check and form.status in user_tasks.OPEN:
             return answer
         for each in filter(fields.__contains__, given):
-            if not (each in form.secret_fields and answer.results[each] == MASK):
+            if each not in form_secrets.masks_among(form, answer.results):
                 conversion.check(answer.results[each], described.get(each, UNKNOWN), pointer("", each))
         if form.status in user_tasks.OPEN and (run := wf_runs.find(context, form.id.wf_run_id)) is not None:
             whole = form_secrets.restored(form, answer.results)

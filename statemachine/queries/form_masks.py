@@ -57,6 +57,8 @@ class FormMasks:
             for values in (task.initial, task.results, *(x.saved.results for x in task.events if x.HasField("saved"))):
                 for name in set(values) - unmasked:
                     values[name].CopyFrom(MASK)
+                for name in unmasked.intersection(values, task.secret_fields):
+                    values[name].CopyFrom(form_secrets.shown(task, name, values[name]))
 
     def unmasked_results(self, task: UserTaskRun, step: NodeRun) -> list[str]:
         """Returns the answered fields that have no masked part."""
@@ -114,7 +116,7 @@ def _noted_masks(reader: Reader, task: UserTaskRun) -> dict[str, bool]:
 
 
 def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[str] | None:
-    """Returns the fields that the workflow's version records as having no masked part. None stands for all."""
+    """Returns the fields that the workflow's version records as readable, at least in part. None stands for all."""
     types = schemas.types_of_form(reader, task)
     if (plan := types.plan) is None:
         return set()
@@ -128,13 +130,14 @@ def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[st
         table = mask_tables.read(plan.programs.document)
     except Rejection:
         return set()
+    node = plan.spec.thread_specs[step.thread_spec_name].nodes[step.node_name]
+    fields |= set(map(form_secrets.field_of, node.user_task.readable_parts))
     # Notes that were too large to store or to read are present, but empty.
     is_noted = plan.programs.notes != Notes() if NOTES in plan.programs.document else language >= _NOTES_SINCE
     if table is None:  # No value that the code reads is masked.
         is_read = plan.programs.output_type(step.thread_spec_name, step.node_name) != UNKNOWN
         return fields if is_noted or is_read else set()
-    edges = plan.spec.thread_specs[step.thread_spec_name].nodes[step.node_name].outgoing_edges
-    outputs = [table.outputs.get(f"{step.thread_spec_name}/{edge.sink_node_name}", {}) for edge in edges]
+    outputs = [table.outputs.get(f"{step.thread_spec_name}/{edge.sink_node_name}", {}) for edge in node.outgoing_edges]
     if any(each.get("") for each in outputs):  # The whole answer is masked.
         return set()
     if is_noted or types.answer[1] not in table.declared:

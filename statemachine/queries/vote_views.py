@@ -13,9 +13,8 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.queries import vote_history
 from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.shared import validations
-from konik.statemachine.runs import siblings, votes
+from konik.statemachine.runs import form_secrets, siblings, votes
 from konik.statemachine.runs.user_tasks import OPEN
-from konik.statemachine.values.value import MASK
 
 
 class Standing:
@@ -88,7 +87,7 @@ def _answer(masks: FormMasks, form: UserTaskRun, user: str) -> UserTaskRun:
     masks.hide_from_viewer(form)
     if not votes.is_seat_of(form, user):
         for name in set(form.secret_fields).intersection(form.results):
-            form.results[name].CopyFrom(MASK)
+            form.results[name].CopyFrom(form_secrets.shown(form, name, form.results[name]))
         if form.is_secret:
             form.results.clear()
     return UserTaskRun(

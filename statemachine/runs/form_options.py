@@ -13,7 +13,7 @@ from konik.api.programs import durations
 from konik.api.programs.steps import forms
 from konik.statemachine import limits, version
 from konik.statemachine.programs.codec import times
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, form_secrets
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
@@ -55,7 +55,7 @@ def fill(at: At, form: UserTaskRun) -> None:
 
 def hide(at: At, form: UserTaskRun) -> None:
     """Replaces the masked parts of what the form shows. A migration can add some."""
-    form.secret_fields.extend(each for each in at.plan.node.user_task.secret_fields if each not in form.secret_fields)
+    form_secrets.add(form, at.plan.node.user_task)
     if form.HasField("shown") and (paths := at.plan.node.user_task.hidden):
         shown = json_text.from_value(form.shown)
         for path in paths:

@@ -1,19 +1,29 @@
 """The secret fields of a form. Only the run, and the caller that has entered such a value, can read it."""
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, cast
 
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.user_task_pb2 import DONE, UserTaskEvent, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import UserTaskNode
 from konik.statemachine import version
 from konik.statemachine.context import Reader
-from konik.statemachine.runs import siblings, votes
+from konik.statemachine.programs.codec.checks import pointer
+from konik.statemachine.runs import kept_secrets, siblings, votes
 from konik.statemachine.security.access import ANONYMOUS
-from konik.statemachine.values.value import MASK, NULL
+from konik.statemachine.values import readable_parts
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.text import json_text
+from konik.statemachine.values.value import MASK, NULL, has_asterisks
 
 _EMPTY: Final = (NULL, VariableValue(str=""), VariableValue(json_arr="[]"), VariableValue(json_obj="{}"))
 """Asterisks for these would tell a colleague that the field is filled in."""
+
+_RECOGNISED: Final = (
+    "rows whose masked values are certain. Either change rows, or add, remove or move them, and save a draft "
+    "between the two. Otherwise enter the masked values again"
+)
 
 
 def hide(reader: Reader, form: UserTaskRun, voter: str = "") -> None:
@@ -27,9 +37,45 @@ def hide(reader: Reader, form: UserTaskRun, voter: str = "") -> None:
         if version.EMPTY_SECRETS.is_active(reader.txn) and form.status != DONE:
             values = [value for value in values if value not in _EMPTY]
         authors = [ANONYMOUS if each in proposed else _author(form, name, each) for each in values]
+        may_have_foreign_parts = _may_have_foreign_parts(reader, form, name)
         for value, author in zip(values, authors, strict=True):
-            if author != reader.principal or author == ANONYMOUS:
-                value.CopyFrom(MASK)
+            if author != reader.principal or author == ANONYMOUS or may_have_foreign_parts:
+                value.CopyFrom(shown(form, name, value))
+
+
+def shown(form: UserTaskRun, name: str, value: VariableValue) -> VariableValue:
+    """Returns a value of a secret field with asterisks for all but its readable parts."""
+    if value.WhichOneof("value") not in ("json_obj", "json_arr"):
+        return MASK
+    try:
+        return readable_parts.shown(value, readable_parts.inside(form.readable_parts, name))
+    except EvaluationError:  # The asterisks are longer than what they replace, and have exceeded the limit.
+        return MASK
+
+
+def _may_have_foreign_parts(reader: Reader, form: UserTaskRun, name: str) -> bool:
+    """The author of a table may have sent asterisks for the secrets of the workflow or of a colleague."""
+    if not readable_parts.inside(form.readable_parts, name):
+        return False
+    is_proposed = _is_proposed(form, name) and form.initial[name] not in _EMPTY
+    return is_proposed or not _has_entered(reader, form)
+
+
+def add(form: UserTaskRun, other: UserTaskRun | UserTaskNode) -> None:
+    """Makes secret in the form what is secret in the other one. A part stays readable only if both show it."""
+    own = {
+        path
+        for path in form.readable_parts
+        if path in other.readable_parts or field_of(path) not in other.secret_fields
+    }
+    added = {path for path in other.readable_parts if field_of(path) not in form.secret_fields}
+    form.readable_parts[:] = sorted(own | added)
+    form.secret_fields.extend(name for name in other.secret_fields if name not in form.secret_fields)
+
+
+def field_of(path: str) -> str:
+    """Returns the name of the field in which a readable part is."""
+    return cast(list[str], json_text.parse(path))[0]
 
 
 def _hide_omissions(reader: Reader, form: UserTaskRun) -> None:
@@ -88,14 +134,36 @@ def _caller(event: UserTaskEvent) -> str:
 
 
 def restored(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> dict[str, VariableValue]:
-    """Asterisks stand for the secret of the draft, or else for the proposed one."""
+    """Asterisks stand for the secret of the draft, or else for the proposed one. Raises INVALID_ARGUMENT."""
     known = {**form.initial, **form.results}
-    return {**sent, **{name: known[name] for name in masks_among(form, sent) if name in known}}
+    found = dict(sent)
+    for name in filter(known.__contains__, masks_among(form, sent)):
+        if sent[name] in (MASK, shown(form, name, known[name])):
+            found[name] = known[name]
+        else:
+            readable = readable_parts.inside(form.readable_parts, name)
+            found[name] = kept_secrets.restored_field(name, sent[name], known[name], readable)
+    return found
 
 
 def masks_among(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> list[str]:
-    """Returns the secret fields for which a caller has sent back the asterisks."""
-    return [name for name in form.secret_fields if sent.get(name) == MASK]
+    """Returns the secret fields for which, or for whose masked parts, a caller has sent back the asterisks."""
+    return [name for name in form.secret_fields if name in sent and _has_mask(form, name, sent[name])]
+
+
+def unrecognised_rows(form: UserTaskRun, results: Mapping[str, VariableValue]) -> dict[str, str]:
+    """Returns what is expected of the fields in whose parts `restored` has left asterisks, by their paths."""
+    return {pointer("", name): _RECOGNISED for name in masks_among(form, results) if results[name] != MASK}
+
+
+def _has_mask(form: UserTaskRun, name: str, value: VariableValue) -> bool:
+    readable = readable_parts.inside(form.readable_parts, name)
+    if not readable or not has_asterisks(value) or value.WhichOneof("value") not in ("json_obj", "json_arr"):
+        return value == MASK
+    try:
+        return readable_parts.has_mask(value, readable)
+    except EvaluationError:  # The check of the answer refuses malformed JSON.
+        return False
 
 
 # Legacy: the behaviour and the data of earlier versions.

@@ -33,7 +33,7 @@ from konik.api.pb.user_task_pb2 import CANCELLED, DONE, FirstForm, UserTaskRun
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import four_eyes, siblings, step_places, user_tasks, votes, wf_runs
+from konik.statemachine.runs import form_secrets, four_eyes, siblings, step_places, user_tasks, votes, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.step_places import Placement, Step
@@ -134,7 +134,7 @@ def inherit(at: At, form: UserTaskRun, found: Predecessor | None) -> None:
         return user_tasks.save(context, form)
     form.events.extend(event for event in earlier.events if event.WhichOneof("event") in _WORK)
     form.results.MergeFrom(earlier.results)
-    form.secret_fields.extend(each for each in earlier.secret_fields if each not in form.secret_fields)
+    form_secrets.add(form, earlier)
     if _is_claimed(earlier):
         _inherit_claim(at, form, earlier)
     if form.guest:

@@ -10,6 +10,7 @@ from konik.statemachine.programs.codec.tags import bare
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded, Meter
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import kept_rows
 from konik.statemachine.values import readable_parts
 from konik.statemachine.values.value import MASK, has_asterisks
 
@@ -21,25 +22,49 @@ def restored(
     is_record = sent.HasField("json_obj") and stored.HasField("json_obj")
     if not (readable and is_record and has_asterisks(sent) and version.ECHOED_MASKS.is_active(context.txn)):
         return sent
-    fuel = FUEL_MAX + limits.FUEL_PER_CHECKED_BYTE * (sent.ByteSize() + stored.ByteSize())
-    meter = Meter(fuel, version.ECHOED_MASKS.version)
-    try:
-        document = document_of(sent, meter, with_tags=True)
-        shown = document_of(readable_parts.shown(stored, readable), meter)
-        _restore(bare(document), shown, bare(document_of(stored, meter, with_tags=True)))
-        value = message_of(document, meter)
-    except Raised, LimitExceeded:
-        raise invalid(f"the value for {name} is malformed, or too large together with its masked fields") from None
+    meter = _meter(sent, stored, version.ECHOED_MASKS)
+    value = _restored(name, sent, stored, readable, meter)
     context.fuel += meter.used
     return value
 
 
-def _restore(sent: Document, shown: Document, stored: Document) -> None:
+def restored_field(name: str, sent: VariableValue, stored: VariableValue, readable: Collection[str]) -> VariableValue:
+    """Like `restored`, for a form's field, which can be a table. A row that is not recognised keeps its asterisks."""
+    if sent.WhichOneof("value") != stored.WhichOneof("value"):
+        return sent
+    return _restored(name, sent, stored, readable, _meter(sent, stored, version.READABLE_FORM_PARTS))
+
+
+def _meter(sent: VariableValue, stored: VariableValue, since: version.Change) -> Meter:
+    return Meter(FUEL_MAX + limits.FUEL_PER_CHECKED_BYTE * (sent.ByteSize() + stored.ByteSize()), since.version)
+
+
+def _restored(
+    name: str, sent: VariableValue, stored: VariableValue, readable: Collection[str], meter: Meter
+) -> VariableValue:
+    try:
+        document = document_of(sent, meter, with_tags=True)
+        shown = document_of(readable_parts.shown(stored, readable), meter)
+        _restore(bare(document), shown, bare(document_of(stored, meter, with_tags=True)), meter)
+        return message_of(document, meter)
+    except Raised, LimitExceeded:
+        raise invalid(f"the value for {name} is malformed, or too large together with its masked fields") from None
+
+
+def _restore(sent: Document, shown: Document, stored: Document, meter: Meter) -> None:
     """Changes `sent` in place. The parts of `stored` keep their tags, so a Decimal stays one."""
-    if type(sent) is not dict or type(shown) is not dict:
-        return
-    for key in filter(shown.__contains__, sent):
-        if bare(sent[key]) == shown[key] == MASK.str:
-            sent[key] = stored[key]
+    for place, origin in _pairs(sent, shown, meter):
+        if bare(sent[place]) == shown[origin] == MASK.str:
+            sent[place] = stored[origin]
         else:
-            _restore(bare(sent[key]), shown[key], bare(stored[key]))
+            _restore(bare(sent[place]), shown[origin], bare(stored[origin]), meter)
+
+
+def _pairs(sent: Document, shown: Document, meter: Meter) -> list[tuple[Document, Document]]:
+    """Returns the key or the position of each part in `sent`, with the one that it has in `shown`."""
+    if type(sent) is dict and type(shown) is dict:
+        return [(key, key) for key in sent if key in shown]
+    if type(sent) is list and type(shown) is list and version.READABLE_FORM_PARTS.is_in(meter.language):
+        origins = kept_rows.origins(sent, shown, meter)
+        return [(position, origin) for position, origin in enumerate(origins) if origin is not None]
+    return []

@@ -663,6 +663,8 @@ COMPUTATION_QUEUE: Final = Change(9)
 """Every long computation runs in slices, from a queue of its own. That includes the retracing of one step."""
 SECRET_BALLOTS: Final = Change(9)
 """A caller that may read a run no longer gets the values of its secret ballots."""
+READABLE_FORM_PARTS: Final = Change(9)
+"""A form's field that has a masked part can show its other parts, and takes them back with the asterisks."""
 STUCK_FORMS: Final = Change(9)
 """In this language version, a form that nobody can answer gets an earlier assignee or a new link, or is an incident."""
 COMMON_LIBRARY: Final = Change(9)

@@ -131,6 +131,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("secret_fields", OPTION, MOVES, 7),
         StepField("is_secret", SHAPE, MOVES, 8),
         StepField("guest", ARGUMENT, MOVES, 8, is_inferred=True),
+        StepField("readable_parts", OPTION, MOVES, 9),
     ],
     Kind.SLEEP: [
         StepField("raw_seconds", TIME, MOVES),

@@ -63,6 +63,8 @@ def _check_options(node: Node, scope: ThreadScope) -> None:
         raise invalid("An action that takes the assignment must be a task with an argument")
     if not all(map(_is_path, task.hidden)):
         raise invalid("Each hidden part of a USER_TASK node must be a JSON list of keys")
+    if not all(_is_path(path) and path.startswith('["') for path in task.readable_parts):
+        raise invalid("Each readable part of a USER_TASK node must be a JSON list of keys, which starts with a field")
 
 
 def _is_path(text: str) -> bool:

@@ -268,6 +268,7 @@ def _add_content(step: ir.Step, form: type, given: Mapping[str, Operand], node: 
         to.show(to.code(given["initial"], node), form, node, "the form's initial values", "Put it into a masked field")
         as_json(task.initial, given["initial"], form)
     task.secret_fields.extend(marked_fields.secret_fields(form))
+    task.readable_parts.extend(marked_fields.readable_parts(form))
     task.fixed.extend(marked_fields.fixed_paths(form))
     if task.fixed and is_none(given["initial"]):
         raise to.refuse(node, f"{form.__name__} has fields that are Fixed(), so ask() needs initial= for their values")

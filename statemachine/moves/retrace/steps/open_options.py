@@ -25,7 +25,13 @@ _OF_CODE: Final = frozenset(
 
 _FIELDS: Final = "other fields"
 _PERMITS: Final = "other permits"
-_TEXTS: Final = {"due": "another due time", "hidden": _FIELDS, "fixed": _FIELDS, "secret_fields": _FIELDS}
+_TEXTS: Final = {
+    "due": "another due time",
+    "hidden": _FIELDS,
+    "fixed": _FIELDS,
+    "secret_fields": _FIELDS,
+    "readable_parts": _FIELDS,
+}
 
 
 def compare(record: PastStep, tracers: Sequence[Tracer], old: Node, new: Node) -> Iterator[Finding]:

@@ -20,6 +20,7 @@ from konik.statemachine.version.released import files
 def wrong(at: At, form: UserTaskRun, results: Mapping[str, VariableValue]) -> dict[str, str]:
     """Returns what is expected of each wrong part, by its path."""
     found = {pointer("", name): "the secret, and not its mask" for name in form_secrets.masks_among(form, results)}
+    found |= form_secrets.unrecognised_rows(form, results)
     for path in at.plan.node.user_task.fixed:
         name, *inside = cast(list[Json], json_text.parse(path))
         if isinstance(name, str) and name in form.initial:
