@@ -99,7 +99,7 @@ def _require_arrival(value: object, annotation: Any) -> None:
 @lru_cache(_CACHED_MAX)
 def _runs_code_on_arrival(root: Shape) -> bool:
     for shape in walk(root, readable_parts):
-        if isinstance(shape, LibraryWritten) or (isinstance(shape, Delegated) and shape.own is None):
+        if isinstance(shape, LibraryWritten) or (isinstance(shape, Delegated) and shape.is_transformed):
             return True
         is_constructed = isinstance(shape, RecordShape) and not isinstance(shape, ValidatedShape)
         if is_constructed and record_of(shape.kind).validator is not None:

@@ -17,6 +17,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.enveloped import Enveloped
+from konik.sdk.values.codec.libraries import ModelShape
 from konik.sdk.values.codec.members import is_value_enum
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.tags import KEPT_CLASSES
@@ -75,9 +76,14 @@ def warn(subject: str, loss: str) -> None:
 @lru_cache(_CACHED_MAX)
 def _may_lose(shape: Shape) -> bool:
     try:
-        return any(type(each) is Untyped or getattr(each.kind, "__private_attributes__", None) for each in walk(shape))
+        return any(type(each) is Untyped or _has_undeclared_attributes(each) for each in walk(shape))
     except NameError:
         return False
+
+
+def _has_undeclared_attributes(shape: Shape) -> bool:
+    is_open = isinstance(shape, ModelShape) and shape.has_untyped_extra
+    return is_open or bool(getattr(shape.kind, "__private_attributes__", None))
 
 
 def _is_json(value: Any) -> bool:
@@ -130,6 +136,8 @@ def _losses(value: Any, shape: Shape, path: str, hides_keys: bool) -> Iterator[s
                 yield f"the private attribute {shape.name}.{name} would not be sent. Make it a field"
             path = path or shape.name
             parts = ((getattr(value, slot.name, None), inner, f".{slot.name}") for slot, inner in shape.slots.values())
+            if isinstance(shape, ModelShape) and shape.has_untyped_extra:
+                parts = chain(parts, [(value.model_extra, shape_of(Any, Dialect.JSON), ".model_extra")])
         case _:
             pass
     for part, inner, step in parts:

@@ -1,7 +1,7 @@
 """A model arrives equal at a Python task, whatever its validators, serializers, aliases and extra fields do."""
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from decimal import Decimal
 from enum import Enum
@@ -82,6 +82,10 @@ class Flyer(BaseModel):
     paper: Paper
 
 
+class Poster(msgspec.Struct):
+    paper: Paper
+
+
 class Person(BaseModel):
     name: str
     _initial: str = PrivateAttr("")
@@ -152,6 +156,7 @@ class Everything:
     order: Order
     payment: Payment
     flyer: Flyer
+    poster: Poster
     person: Person
     holder: Holder
     summary: Summary
@@ -166,6 +171,7 @@ def everything():
         Order(customer={"email": "ada@example.com", "is_blocked": True}),
         Payment(id="evt_1", data={"id": "pi_1"}, amount=1, total=2, fee=Decimal("0.30")),
         Flyer(paper=Paper.A4),
+        Poster(Paper.A4),
         Person(first="Ada", last="Lovelace"),
         Holder(counted={"count": 1}),
         Summary(cents=1999),
@@ -334,6 +340,12 @@ class Tally(msgspec.Struct, array_like=True):
 def test_a_value_that_cannot_arrive_equal_is_refused_when_it_is_sent(value):
     with pytest.raises(ValueConversionError, match="would change the value"):
         to_value(value, type(value))
+
+
+def test_a_record_among_untyped_extra_fields_is_refused_when_it_is_sent():
+    payment = Payment(data={"id": "pi_1"}, payer=Customer(email="ada@example.com"))
+    with pytest.raises(ValueConversionError, match=r"model_extra\['payer'\], a value of class Customer"):
+        Cluster(pass_on).start(pass_on, replace(everything(), payment=payment))
 
 
 class Ticket(msgspec.Struct):

@@ -68,7 +68,7 @@ class Enumeration(Shape):
             return None
         raw = self.compile(Any, self.dialect).read(untagged(document), exact)
         if type(raw) not in MEMBER_VALUES:
-            raise self.misfit(document)
+            return self._written_as(untagged(document))
         member = self._by_text.get(str(raw))
         if member is None and (self.is_flag or not exact):
             with suppress(ValueError, TypeError):
@@ -78,6 +78,14 @@ class Enumeration(Shape):
         if exact and not _identical(self.dump(member), untagged(document)):
             raise self.misfit(document)
         return member
+
+    def _written_as(self, document: Document) -> enum.Enum:
+        """Inside a msgspec struct, a tuple is written as a list."""
+        if self.is_raw and not has_plain_values(self.kind):
+            for member in self.values:
+                if self.dump(member) == document:
+                    return member
+        raise self.misfit(document)
 
     def _typed(self, raw: Any) -> Any:
         """Turns digits back into the number of an enum of numbers."""

@@ -347,6 +347,10 @@ class ModelShape(ValidatedShape):
         """The shape of the extra fields together. Their annotation counts only if it has a `Sealed` part."""
         return self.compile(self._declared_extra if declares_sealed(self._declared_extra) else dict, Dialect.PYDANTIC)
 
+    @property
+    def has_untyped_extra(self) -> bool:
+        return self.keeps_extra and self._declared_extra is None
+
     @cached_property
     def _declared_extra(self) -> Any:
         """The annotation of the extra fields together, or None."""
@@ -386,7 +390,7 @@ class ModelShape(ValidatedShape):
         # Input under a second name of a field becomes an extra field.
         written = self._extra.write({key: item for key, item in extra.items() if key not in self._sealed_keys})
         document = {key: item for key, item in written.items() if key not in self._taken_keys}
-        has_classes = self._declared_extra is None and KEEPS_CLASSES.get()
+        has_classes = self.has_untyped_extra and KEEPS_CLASSES.get()
         apart = {
             key: item
             for key, item in written.items()
@@ -537,7 +541,7 @@ class ModelShape(ValidatedShape):
             for name, value in values.items():
                 _put(data, self._paths[name][0], value)
             made = _validate(self.kind, data, strict=strict)
-        if EXTRA_KEY in document and self.keeps_extra and self._declared_extra is None and isinstance(made, self.kind):
+        if EXTRA_KEY in document and self.has_untyped_extra and isinstance(made, self.kind):
             self._set_extra(made, document)
         return made
 
