@@ -23,8 +23,7 @@ from konik.sdk.values.annotations import is_union, may_be_none, resolved
 from konik.sdk.values.codec.classes import CLASS_KEY, RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary
-from konik.sdk.values.codec.delegated import Delegated
-from konik.sdk.values.codec.libraries import LibraryWritten
+from konik.sdk.values.codec.delegated import Delegated, LibraryWritten
 from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Shape, readable_parts, walk
 from konik.sdk.values.codec.trust import TRUST, Trust

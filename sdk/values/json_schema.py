@@ -18,7 +18,7 @@ from konik.sdk.values.codec.choices import Choice, Enumeration, has_missing_hook
 from konik.sdk.values.codec.classes import CLASS_KEY, NamedTupleShape, RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary
-from konik.sdk.values.codec.libraries import RootModelShape
+from konik.sdk.values.codec.models import RootModelShape
 from konik.sdk.values.codec.scalars import INT64_MAX, INT64_MIN, Scalar
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.tags import untagged

@@ -25,8 +25,8 @@ from konik.sdk.values.annotations import is_alias, is_union, resolved
 from konik.sdk.values.codec.classes import CLASS_KEY, RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary
-from konik.sdk.values.codec.delegated import Delegated, declared_parts
-from konik.sdk.values.codec.libraries import LibraryWritten, RootModelShape
+from konik.sdk.values.codec.delegated import Delegated, LibraryWritten, declared_parts
+from konik.sdk.values.codec.models import RootModelShape
 from konik.sdk.values.codec.scalars import Scalar, has_escape
 from konik.sdk.values.codec.shape import Dialect, Document, Shape, walk
 from konik.sdk.values.codec.unions import Alternatives

@@ -17,8 +17,8 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.enveloped import Enveloped
-from konik.sdk.values.codec.libraries import ModelShape
 from konik.sdk.values.codec.members import is_value_enum
+from konik.sdk.values.codec.models import ModelShape
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.tags import KEPT_CLASSES
 from konik.sdk.values.codec.unions import Alternatives

@@ -15,7 +15,7 @@ from konik.sdk.values.codec.choices import Choice, Enumeration
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, Untyped, instead_of
-from konik.sdk.values.codec.libraries import RootModelShape
+from konik.sdk.values.codec.models import RootModelShape
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.conversion import within_struct

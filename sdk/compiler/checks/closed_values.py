@@ -18,7 +18,7 @@ from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.delegated import Delegated
-from konik.sdk.values.codec.libraries import ModelShape
+from konik.sdk.values.codec.models import ModelShape
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.paths import PATHS, opaque_name
 from konik.sdk.values.records import library_of

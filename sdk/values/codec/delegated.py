@@ -1,4 +1,4 @@
-"""The fields of a model that pydantic writes and reads itself.
+"""The fields and records that a library writes and reads itself.
 
 The output of a serializer need not give the value back: it may be 1999 for 19.99. The document has that output, which
 other languages expect, and the tag `value` has the value itself.
@@ -15,13 +15,14 @@ from typing import Annotated, Any, Final, Literal, override
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import is_union
+from konik.sdk.values.codec import set_fields
 from konik.sdk.values.codec.classes import FINAL_KEY, RecordShape
 from konik.sdk.values.codec.shape import Describer, Dialect, Document, Shape, TypeJson, opaque, readable_parts, walk
 from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged, join, split, untagged
 from konik.sdk.values.codec.trust import MARKS_MODELS, TRUST, Trust
-from konik.sdk.values.codec.wrappers import Converted, Unsupported
+from konik.sdk.values.codec.wrappers import Converted, Foreign, Unsupported
 from konik.sdk.values.paths import PATHS
-from konik.sdk.values.records import MISSING, library_of
+from konik.sdk.values.records import MISSING, library_of, record_of
 
 VALUE: Final = "value"
 """The tag's detail is a document in the dialect JSON with its tags, or None if that equals the tagged document."""
@@ -172,6 +173,34 @@ class DelegatedPaths(Delegated):
     @override
     def describe(self, describer: Describer) -> TypeJson:
         return describer(self.declared)
+
+
+class LibraryWritten(Foreign):
+    """A record that only its library can write. The library would ignore `Stored` and `Sealed` on its fields."""
+
+    @cached_property
+    def _marked_field(self) -> str | None:
+        fields = record_of(self.kind).fields.values()
+        return next((each.name for each in fields if self.compile(each.type, Dialect.JSON).holds_envelope), None)
+
+    @override
+    def dump(self, value: Any) -> Document:
+        if self._marked_field is not None:
+            raise ValueConversionError(self.problem())
+        return super().dump(value)
+
+    @override
+    def read(self, document: Document, exact: bool) -> Any:
+        return set_fields.restored(partial(super().read, exact=exact), document)
+
+    @override
+    def problem(self) -> str | None:
+        if self._marked_field is None:
+            return super().problem()
+        return (
+            f"{self.name} is serialized by its library, which would send its Stored or Sealed field "
+            f"{self._marked_field} as plain data; mark the whole {self.name} instead"
+        )
 
 
 class _Adapted(Converted):

@@ -11,7 +11,7 @@ from typing import Any, Literal, NamedTuple, override
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.containers import Array, Dictionary, OpenArray, TypedDictionary, Untyped
-from konik.sdk.values.codec.libraries import RootModelShape
+from konik.sdk.values.codec.models import RootModelShape
 from konik.sdk.values.codec.scalars import has_escape
 from konik.sdk.values.codec.shape import (
     Compiler,

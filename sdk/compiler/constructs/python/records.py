@@ -33,7 +33,7 @@ from konik.sdk.values import schema
 from konik.sdk.values.annotations import constraints_of
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.delegated import Delegated
-from konik.sdk.values.codec.libraries import ModelShape
+from konik.sdk.values.codec.models import ModelShape
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.narrowing import class_of, is_dict
 from konik.sdk.values.own_members import own_members
