@@ -321,6 +321,33 @@ def test_a_mark_in_a_tag_bypasses_no_validator():
         from_value(VariableValue(json_obj='{"items": []}', tags=json.dumps(tags)), Bookings)
 
 
+class Wallet(BaseModel):
+    owner: Customer
+
+    @field_serializer("owner")
+    def unchanged(self, owner):
+        return owner
+
+
+@task
+def take_customer(customer: Customer) -> None:
+    received.append(customer)
+
+
+@workflow
+def open_wallet(wallet: Wallet) -> None:
+    take_customer(wallet.owner)
+
+
+def test_a_run_does_not_move_a_mark_out_of_a_tag():
+    tags = [[1, "value", [{"email": "a", "$final": True}, []]]]
+    sent = VariableValue(json_obj='{"owner": {"email": "a"}}', tags=json.dumps(tags))
+    cluster = Cluster(open_wallet, retries=False)
+    cluster.start(open_wallet, Wallet(owner=Customer(email="a")))
+    assert cluster.start(open_wallet, sent).status != "COMPLETED"
+    assert received == [Customer(email="a")]
+
+
 class Login(BaseModel):
     password: SecretStr
 

@@ -72,6 +72,9 @@ OPAQUE: Final = 4
 MARKED: Final = ("Stored[", "Sealed[", "Stored+Sealed[")
 """Begins the name of a type whose values are envelopes."""
 
+_GUARDED_KEYS: Final = ("$final", "$stored")
+"""A command checks who may send these keys, but it does not look inside tags."""
+
 ERROR_COST: Final = 50
 ATTEMPT_COST: Final = 4
 ATTEMPT_FRAMES: Final = 2
@@ -216,7 +219,9 @@ class WireType(ABC):
     def _read_undeclared(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         """A model's field with a serializer stands for its value, and not for the serializer's output."""
         if has_own_value(document, meter):
-            compact(document.detail, meter)  # This charges for its size.
+            text = compact(document.detail, meter)
+            if any(key in text for key in _GUARDED_KEYS):
+                raise type_error(f"this field of a model cannot be sent as a {self.name}; pass the whole model")
             document = join(*document.detail, meter)
             dialect = JSON
         value = self.read_whole(document, meter, dialect)
