@@ -14,12 +14,14 @@ from google.rpc.status_pb2 import Status
 
 from konik.server.telemetry.metrics import CALLS, CANCELLED
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.rejection import Code, Rejection, fields_of
+from konik.statemachine.rejection import Code, Reason, Rejection, fields_of
 
 INTERNAL: Final = "An unexpected internal error occurred; the log of the server has the details."
 
 STATUS_CODES = {code.value[0]: code for code in grpc.StatusCode}
 DETAILS = "grpc-status-details-bin"
+REFUSED_BY_CLASS: Final = "REFUSED_BY_CLASS"
+"""The `reason` of a field violation whose description is a class's reason, and not what is expected."""
 
 MESSAGE_BYTES_MAX: Final = 7_000
 """The limit for an error message after gRPC's percent-encoding. Clients reject trailers over 8 KiB at random."""
@@ -151,7 +153,8 @@ def _bad_request(fields: Mapping[str, str]) -> BadRequest:
     """Has as many of the fields as fit into a trailer."""
     detail = BadRequest()
     for path, expected in fields.items():
-        detail.field_violations.add(field=path, description=expected)
+        reason = REFUSED_BY_CLASS if isinstance(expected, Reason) else ""
+        detail.field_violations.add(field=path, description=expected, reason=reason)
     while detail.ByteSize() > FIELDS_BYTES_MAX:
         del detail.field_violations[-1]
     return detail

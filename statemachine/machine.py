@@ -11,6 +11,7 @@ import operator
 import weakref
 from collections import Counter
 from collections.abc import Callable, Iterator
+from itertools import islice
 
 from konik.api.packages import import_modules_of
 from konik.statemachine import dedup, limits, meta, version
@@ -37,6 +38,8 @@ from konik.statemachine.metrics import counters
 from konik.statemachine.metrics.failing_tasks import FailingTasks
 from konik.statemachine.partitions import homes, restores
 from konik.statemachine.rejection import Code, RefusalTag, Rejection
+from konik.statemachine.runs.events import unbuilt_events
+from konik.statemachine.runs.events.unbuilt_events import OpenQuestion
 from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.runs.tasks import queue
 from konik.statemachine.splits import phases
@@ -148,6 +151,10 @@ class Machine:
         if found is None or restores.is_paused(self._transactions.view):
             return self._split.due_ms or None
         return min(timers.due_of(found[0]), self._split.due_ms or limits.TIME_MS_MAX)
+
+    def open_questions(self, start: bytes, most: int) -> list[OpenQuestion]:
+        """Returns the questions about webhooks' events, from a key of their table on."""
+        return list(islice(unbuilt_events.open_questions(self._transactions.view, start), most))
 
     def begin_term(self, index: int, raft_term: int) -> None:
         """Applies entry `index`, the first of a new leader's term, which drops all tickets of earlier terms."""

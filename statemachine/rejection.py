@@ -45,6 +45,8 @@ class RefusalTag(bytes, Enum):
     OTHER_VERSION = b"other version"
     REUSED_KEY = b"reused key"
     UNUSED_KEY = b"unused key"
+    NEEDS_VERDICTS = b"needs verdicts"
+    """The questions follow it (`questions.py`)."""
 
 
 class Rejection(Exception):
@@ -77,17 +79,32 @@ def invalid(message: str) -> Rejection:
     return Rejection(Code.INVALID_ARGUMENT, message)
 
 
+class Reason(str):
+    """Why a class has refused a part of a value. It stands in place of what is expected of that part."""
+
+    __slots__ = ()
+
+
+def remark_on(expected: str) -> str:
+    """Returns what a refusal says about one wrong part."""
+    return expected if isinstance(expected, Reason) else f"expected {expected}"
+
+
 def wrong_fields(problem: str, expected: Mapping[str, str]) -> Rejection:
-    """Refuses a value, given what is expected at the JSON Pointer of each wrong part."""
-    listed = "; ".join(f"{path[1:]}: expected {what}".removeprefix(": ") for path, what in expected.items())
-    body = WrongFields(fields=[WrongField(path=path, expected=what) for path, what in expected.items()])
+    """Refuses a value, given what is expected at the JSON Pointer of each wrong part, or its `Reason`."""
+    listed = "; ".join(f"{path[1:]}: {remark_on(what)}".removeprefix(": ") for path, what in expected.items())
+    body = WrongFields()
+    for path, what in expected.items():
+        body.fields.append(
+            WrongField(path=path, reason=what) if isinstance(what, Reason) else WrongField(path=path, expected=what)
+        )
     return Rejection(Code.INVALID_ARGUMENT, f"{problem}: {listed}", body=body.SerializeToString())
 
 
 def fields_of(code: Code, body: bytes) -> dict[str, str]:
     """Returns the `wrong_fields` of any result."""
     fields = WrongFields.FromString(body if code == Code.INVALID_ARGUMENT else b"").fields
-    return {each.path: each.expected for each in fields}
+    return {field.path: Reason(field.reason) if field.reason else field.expected for field in fields}
 
 
 def not_found(message: str) -> Rejection:

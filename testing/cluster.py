@@ -5,6 +5,7 @@ import secrets
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any, Literal, Unpack, cast, overload
 from uuid import UUID, uuid4
 
@@ -397,8 +398,10 @@ class Cluster:
     ) -> str:
         """Returns "delivered", "waiting", "ignored" or "failed". A repeated delivery has the same `id`."""
         body = json.dumps(payload).encode()
-        sending = webhook_deliveries.deliver(self._client, webhook.name, id or uuid4().hex, body, github_event or "")
-        delivery = self._do(sending)
+        id = id or uuid4().hex
+        send = partial(webhook_deliveries.deliver, self._client, webhook.name, id, body, github_event or "")
+        if (delivery := self._do(send())).state == WebhookDelivery.WAITING:
+            delivery = self._do(send())  # A repetition tells what its class has made of it since.
         return WebhookDelivery.State.Name(delivery.state).lower()
 
     @overload

@@ -10,7 +10,8 @@ from sortedcontainers import SortedList  # pyright: ignore[reportMissingTypeStub
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import OfferTickets
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, ReportTaskRun, ScheduledTask
-from konik.statemachine import meta, version
+from konik.api.pb.verdicts_pb2 import ValueQuestion, ValueVerdict
+from konik.statemachine import meta, questions, version
 from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Effect, Result, rejected
 from konik.statemachine.limits import admission
@@ -27,6 +28,7 @@ NODE, NONCE = "node-1", b"n" * 16
 
 SETTLING_ENTRIES_MAX = 3_000
 """Enough for the largest group of threads."""
+OPEN_QUESTIONS_MAX = 1_000
 SLICES_PER_ENTRY = 30
 """This many slices of long computations count as one entry, because each computation ends at its limit of fuel."""
 
@@ -120,6 +122,8 @@ class Engine:
         self.tickets = 0
         self.adapt: Callable[[Message], Message] = lambda request: request
         """Returns the request that `call` applies in place of the given one."""
+        self.verdict_on: Callable[[ValueQuestion], ValueVerdict | None] = lambda question: None
+        """Stands for the workers that build values. It returns None if none serves the question."""
         self.streams = Streams()
         self.deliveries: list[Delivery] = []
         self.effects: list[Effect] = []
@@ -162,8 +166,27 @@ class Engine:
             return rejected(rejection)
         if refusal := self._store_plans(method, request, **at):
             return refusal
-        (result,) = self.apply(self.command(method, request, client_id, **at))
+        command = self.command(method, request, client_id, **at)
+        (result,) = self.apply(command)
+        verdicts: list[ValueVerdict] = []
+        while questions.is_asking(result):
+            for question in questions.asked_by(result):
+                if (verdict := self.verdict_on(question)) is None or verdict.problem:
+                    return questions.unanswered(question, verdict)
+                verdicts.append(verdict)
+            again = self.command(method, request, client_id, **(at | {"number": self.number + 1}))
+            (result,) = self.apply(again._replace(request=questions.attached(verdicts, command.request)))
         return result
+
+    def answer_open_questions(self) -> bool:
+        """Gets the verdicts on webhooks' events, as a leader does. Returns whether there was any."""
+        has_answered = False
+        for open in self.machine.open_questions(keys.UNBUILT_EVENT, OPEN_QUESTIONS_MAX):
+            if (verdict := self.verdict_on(open.question)) is not None and not verdict.problem:
+                open.reply.verdict.CopyFrom(verdict)
+                self.apply(self.command("konik.PutVerdict", open.reply))
+                has_answered = True
+        return has_answered
 
     def _store_plans(self, method: str, request: Message, **at: Any) -> Result | None:
         """Stores the plans of the switches that the command needs, as a gateway does. Returns its refusal, if any."""
@@ -227,7 +250,7 @@ class Engine:
         entries = 0.0
         while entries < SETTLING_ENTRIES_MAX:
             self.end_rests()
-            if not self.is_due:
+            if not (self.is_due or self.answer_open_questions()):
                 return entries > 0
             is_slice = self.view.first(keys.COMPUTATION, keys.after(keys.COMPUTATION)) is not None
             entries += 1 / SLICES_PER_ENTRY if is_slice else 1

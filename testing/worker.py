@@ -25,12 +25,14 @@ from konik.api.pb.task_requests_pb2 import (
     ScheduledTask,
 )
 from konik.api.pb.task_run_pb2 import Checkpoint
+from konik.api.pb.verdicts_pb2 import ValueQuestion, ValueVerdict
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Interceptor, Task, TaskContext, WorkerError, source_files, task_context
 from konik.sdk.language import attempts, task_loop
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.retries import SkippedWork
+from konik.sdk.language.verdicts import verdict_on
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.values.annotations import may_be_none
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
@@ -80,6 +82,16 @@ class InProcessWorker:
         """Each function by its id, and whether it names limits. A mock need not be hashable."""
         self._has_waited = False
         """Whether a task has waited for a permit that `named_limits` has not foreseen."""
+        engine.verdict_on = self._verdict_on
+
+    def _verdict_on(self, question: ValueQuestion) -> ValueVerdict | None:
+        for builder in question.builders:
+            if (task := self.tasks.get(builder.task)) is not None:
+                own = ValueQuestion()
+                own.CopyFrom(question)
+                own.builders.sort(key=lambda other: other.task != task.name)
+                return verdict_on(own, task, self._engine.tenant)
+        return None
 
     def serve(self, task: Task[Any]) -> None:
         """Serves the task from now on. A replacement stays unless the task has a new function."""
@@ -215,7 +227,7 @@ class InProcessWorker:
     def _settle(self) -> bool:
         """Continues the computations that the engine has deferred, without advancing the clock."""
         rested_ms = self._engine.end_rests()
-        while self._engine.is_due:
+        while self._engine.is_due or self._engine.answer_open_questions():
             if rested_ms > RESTED_MS_MAX:
                 warnings.warn(ENDLESS, RuntimeWarning, stacklevel=5)
                 return False

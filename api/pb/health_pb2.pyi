@@ -63,16 +63,18 @@ class BrokenLink(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., node: _Optional[str] = ...) -> None: ...
 
 class Presence(_message.Message):
-    __slots__ = ("restarting", "gateway_is_silent", "object_store", "callers")
+    __slots__ = ("restarting", "gateway_is_silent", "object_store", "callers", "missing_builders")
     RESTARTING_FIELD_NUMBER: _ClassVar[int]
     GATEWAY_IS_SILENT_FIELD_NUMBER: _ClassVar[int]
     OBJECT_STORE_FIELD_NUMBER: _ClassVar[int]
     CALLERS_FIELD_NUMBER: _ClassVar[int]
+    MISSING_BUILDERS_FIELD_NUMBER: _ClassVar[int]
     restarting: _containers.RepeatedScalarFieldContainer[str]
     gateway_is_silent: bool
     object_store: ObjectStoreFailures
     callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
-    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: _Optional[bool] = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+    missing_builders: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: _Optional[bool] = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ..., missing_builders: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ObjectStoreFailures(_message.Message):
     __slots__ = ("reads", "writes")

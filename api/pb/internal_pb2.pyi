@@ -19,6 +19,7 @@ from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
+from konik.api.pb import verdicts_pb2 as _verdicts_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from konik.api.pb import worker_pb2 as _worker_pb2
 from google.protobuf.internal import containers as _containers
@@ -738,14 +739,36 @@ class IncidentAction(_message.Message):
     def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., request: _Optional[_Union[_incidents_pb2.ResolveIncidentRequest, _Mapping]] = ..., entry: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., task_guid: _Optional[str] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class DeliveredEvent(_message.Message):
-    __slots__ = ("delivery", "caller", "request")
+    __slots__ = ("delivery", "caller", "request", "verdicts")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     CALLER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
+    VERDICTS_FIELD_NUMBER: _ClassVar[int]
     delivery: _ids_pb2.WfRunId
     caller: str
     request: _event_requests_pb2.PutCorrelatedEventRequest
-    def __init__(self, delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., caller: _Optional[str] = ..., request: _Optional[_Union[_event_requests_pb2.PutCorrelatedEventRequest, _Mapping]] = ...) -> None: ...
+    verdicts: _containers.RepeatedCompositeFieldContainer[_verdicts_pb2.ValueVerdict]
+    def __init__(self, delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., caller: _Optional[str] = ..., request: _Optional[_Union[_event_requests_pb2.PutCorrelatedEventRequest, _Mapping]] = ..., verdicts: _Optional[_Iterable[_Union[_verdicts_pb2.ValueVerdict, _Mapping]]] = ...) -> None: ...
+
+class UnbuiltEvent(_message.Message):
+    __slots__ = ("event", "question", "tenant")
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    QUESTION_FIELD_NUMBER: _ClassVar[int]
+    TENANT_FIELD_NUMBER: _ClassVar[int]
+    event: DeliveredEvent
+    question: _verdicts_pb2.ValueQuestion
+    tenant: str
+    def __init__(self, event: _Optional[_Union[DeliveredEvent, _Mapping]] = ..., question: _Optional[_Union[_verdicts_pb2.ValueQuestion, _Mapping]] = ..., tenant: _Optional[str] = ...) -> None: ...
+
+class PutVerdict(_message.Message):
+    __slots__ = ("tenant", "id", "verdict")
+    TENANT_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    VERDICT_FIELD_NUMBER: _ClassVar[int]
+    tenant: str
+    id: _ids_pb2.CorrelatedEventId
+    verdict: _verdicts_pb2.ValueVerdict
+    def __init__(self, tenant: _Optional[str] = ..., id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., verdict: _Optional[_Union[_verdicts_pb2.ValueVerdict, _Mapping]] = ...) -> None: ...
 
 class DeliveryOutcome(_message.Message):
     __slots__ = ("delivery", "loss")

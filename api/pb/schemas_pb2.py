@@ -34,7 +34,7 @@ from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/schemas.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x17konik/v1/task_run.proto\x1a\x15konik/v1/values.proto\"\xf7\x01\n\x0eWorkflowSchema\x12\x0e\n\x06inputs\x18\x01 \x01(\t\x12\x0e\n\x06result\x18\x02 \x01(\t\x12\x34\n\x06\x65vents\x18\x03 \x03(\x0b\x32$.konik.v1.WorkflowSchema.EventsEntry\x12\x32\n\x05\x66orms\x18\x04 \x03(\x0b\x32#.konik.v1.WorkflowSchema.FormsEntry\x1a-\n\x0b\x45ventsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a,\n\nFormsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\",\n\nWrongField\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x10\n\x08\x65xpected\x18\x02 \x01(\t\"3\n\x0bWrongFields\x12$\n\x06\x66ields\x18\x01 \x03(\x0b\x32\x14.konik.v1.WrongField\"\xa8\x01\n\x11\x43heckEventRequest\x12;\n\x15\x65xternal_event_def_id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12(\n\x07\x63ontent\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12&\n\nwf_spec_id\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecIdJ\x04\x08\x04\x10\x05\"H\n\x12ListSchemasRequest\x12\x0e\n\x06prefix\x18\x01 \x01(\t\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"Y\n\nSchemaList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.ListedSchema\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\xf6\x01\n\x0cListedSchema\x12)\n\x04kind\x18\x01 \x01(\x0e\x32\x1b.konik.v1.ListedSchema.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0e\n\x06schema\x18\x03 \x01(\t\x12\x10\n\x08may_send\x18\x04 \x01(\x08\x12\x10\n\x08may_read\x18\x05 \x01(\x08\x12\x10\n\x08\x66\x61ilures\x18\x06 \x03(\t\"g\n\x04Kind\x12\x0c\n\x08WORKFLOW\x10\x00\x12\x07\n\x03JOB\x10\x01\x12\t\n\x05\x45VENT\x10\x02\x12\x0f\n\x0bKEYED_EVENT\x10\x03\x12\x0b\n\x07REQUEST\x10\x04\x12\x08\n\x04\x46ORM\x10\x05\x12\x08\n\x04TASK\x10\x06\x12\x0b\n\x07\x46\x41ILURE\x10\x07\"Y\n\x14\x43onvertInputsRequest\x12\n\n\x02id\x18\x14 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\x0c\n\x04json\x18\x02 \x01(\t\x12\x11\n\twill_wait\x18\x03 \x01(\x08\"\x86\x01\n\x13\x43onvertEventRequest\x12;\n\x15\x65xternal_event_def_id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x0c\n\x04json\x18\x02 \x01(\t\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunId\"\xaa\x01\n\x14\x43onvertAnswerRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0c\n\x04json\x18\x04 \x01(\t\x12\x0f\n\x07user_id\x18\x05 \x01(\t\"j\n\x12\x43onvertCallRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12*\n\tvariables\x18\x02 \x03(\x0b\x32\x17.konik.v1.VarNameAndVal\"\x1d\n\rConvertedCall\x12\x0c\n\x04json\x18\x01 \x01(\t\"m\n\x14\x43onvertReportRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07\x66\x61ilure\x18\x03 \x01(\t\x12\x0c\n\x04json\x18\x04 \x01(\t\"f\n\x14ListCallFilesRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x16\n\x0e\x61ttempt_number\x18\x03 \x01(\x05\"\x8e\x01\n\tCallFiles\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12-\n\x05names\x18\x02 \x03(\x0b\x32\x1e.konik.v1.CallFiles.NamesEntry\x1a,\n\nNamesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xa2\x01\n\x11GetOutcomeRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12-\n\x07request\x18\x03 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x14\n\x0crequest_guid\x18\x04 \x01(\t\x12\x0c\n\x04wait\x18\x05 \x01(\x08\"{\n\x07Outcome\x12\"\n\x06status\x18\x01 \x01(\x0e\x32\x12.konik.v1.LHStatus\x12\x0f\n\x07is_held\x18\x02 \x01(\x08\x12\x0c\n\x04json\x18\x03 \x01(\t\x12\x14\n\x0c\x66\x61ilure_name\x18\x04 \x01(\t\x12\x17\n\x0f\x66\x61ilure_message\x18\x05 \x01(\tb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/schemas.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x17konik/v1/task_run.proto\x1a\x15konik/v1/values.proto\"\xf7\x01\n\x0eWorkflowSchema\x12\x0e\n\x06inputs\x18\x01 \x01(\t\x12\x0e\n\x06result\x18\x02 \x01(\t\x12\x34\n\x06\x65vents\x18\x03 \x03(\x0b\x32$.konik.v1.WorkflowSchema.EventsEntry\x12\x32\n\x05\x66orms\x18\x04 \x03(\x0b\x32#.konik.v1.WorkflowSchema.FormsEntry\x1a-\n\x0b\x45ventsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a,\n\nFormsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"=\n\nWrongField\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x10\n\x08\x65xpected\x18\x02 \x01(\t\x12\x0f\n\x06reason\x18\xcc! \x01(\t\"3\n\x0bWrongFields\x12$\n\x06\x66ields\x18\x01 \x03(\x0b\x32\x14.konik.v1.WrongField\"\xa8\x01\n\x11\x43heckEventRequest\x12;\n\x15\x65xternal_event_def_id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12(\n\x07\x63ontent\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12&\n\nwf_spec_id\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecIdJ\x04\x08\x04\x10\x05\"H\n\x12ListSchemasRequest\x12\x0e\n\x06prefix\x18\x01 \x01(\t\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"Y\n\nSchemaList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.ListedSchema\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\xf6\x01\n\x0cListedSchema\x12)\n\x04kind\x18\x01 \x01(\x0e\x32\x1b.konik.v1.ListedSchema.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0e\n\x06schema\x18\x03 \x01(\t\x12\x10\n\x08may_send\x18\x04 \x01(\x08\x12\x10\n\x08may_read\x18\x05 \x01(\x08\x12\x10\n\x08\x66\x61ilures\x18\x06 \x03(\t\"g\n\x04Kind\x12\x0c\n\x08WORKFLOW\x10\x00\x12\x07\n\x03JOB\x10\x01\x12\t\n\x05\x45VENT\x10\x02\x12\x0f\n\x0bKEYED_EVENT\x10\x03\x12\x0b\n\x07REQUEST\x10\x04\x12\x08\n\x04\x46ORM\x10\x05\x12\x08\n\x04TASK\x10\x06\x12\x0b\n\x07\x46\x41ILURE\x10\x07\"Y\n\x14\x43onvertInputsRequest\x12\n\n\x02id\x18\x14 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\x0c\n\x04json\x18\x02 \x01(\t\x12\x11\n\twill_wait\x18\x03 \x01(\x08\"\x86\x01\n\x13\x43onvertEventRequest\x12;\n\x15\x65xternal_event_def_id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x0c\n\x04json\x18\x02 \x01(\t\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunId\"\xaa\x01\n\x14\x43onvertAnswerRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0c\n\x04json\x18\x04 \x01(\t\x12\x0f\n\x07user_id\x18\x05 \x01(\t\"j\n\x12\x43onvertCallRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12*\n\tvariables\x18\x02 \x03(\x0b\x32\x17.konik.v1.VarNameAndVal\"\x1d\n\rConvertedCall\x12\x0c\n\x04json\x18\x01 \x01(\t\"m\n\x14\x43onvertReportRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07\x66\x61ilure\x18\x03 \x01(\t\x12\x0c\n\x04json\x18\x04 \x01(\t\"f\n\x14ListCallFilesRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x16\n\x0e\x61ttempt_number\x18\x03 \x01(\x05\"\x8e\x01\n\tCallFiles\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12-\n\x05names\x18\x02 \x03(\x0b\x32\x1e.konik.v1.CallFiles.NamesEntry\x1a,\n\nNamesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xa2\x01\n\x11GetOutcomeRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12-\n\x07request\x18\x03 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x14\n\x0crequest_guid\x18\x04 \x01(\t\x12\x0c\n\x04wait\x18\x05 \x01(\x08\"{\n\x07Outcome\x12\"\n\x06status\x18\x01 \x01(\x0e\x32\x12.konik.v1.LHStatus\x12\x0f\n\x07is_held\x18\x02 \x01(\x08\x12\x0c\n\x04json\x18\x03 \x01(\t\x12\x14\n\x0c\x66\x61ilure_name\x18\x04 \x01(\t\x12\x17\n\x0f\x66\x61ilure_message\x18\x05 \x01(\tb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -54,39 +54,39 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_WORKFLOWSCHEMA_FORMSENTRY']._serialized_start=363
   _globals['_WORKFLOWSCHEMA_FORMSENTRY']._serialized_end=407
   _globals['_WRONGFIELD']._serialized_start=409
-  _globals['_WRONGFIELD']._serialized_end=453
-  _globals['_WRONGFIELDS']._serialized_start=455
-  _globals['_WRONGFIELDS']._serialized_end=506
-  _globals['_CHECKEVENTREQUEST']._serialized_start=509
-  _globals['_CHECKEVENTREQUEST']._serialized_end=677
-  _globals['_LISTSCHEMASREQUEST']._serialized_start=679
-  _globals['_LISTSCHEMASREQUEST']._serialized_end=751
-  _globals['_SCHEMALIST']._serialized_start=753
-  _globals['_SCHEMALIST']._serialized_end=842
-  _globals['_LISTEDSCHEMA']._serialized_start=845
-  _globals['_LISTEDSCHEMA']._serialized_end=1091
-  _globals['_LISTEDSCHEMA_KIND']._serialized_start=988
-  _globals['_LISTEDSCHEMA_KIND']._serialized_end=1091
-  _globals['_CONVERTINPUTSREQUEST']._serialized_start=1093
-  _globals['_CONVERTINPUTSREQUEST']._serialized_end=1182
-  _globals['_CONVERTEVENTREQUEST']._serialized_start=1185
-  _globals['_CONVERTEVENTREQUEST']._serialized_end=1319
-  _globals['_CONVERTANSWERREQUEST']._serialized_start=1322
-  _globals['_CONVERTANSWERREQUEST']._serialized_end=1492
-  _globals['_CONVERTCALLREQUEST']._serialized_start=1494
-  _globals['_CONVERTCALLREQUEST']._serialized_end=1600
-  _globals['_CONVERTEDCALL']._serialized_start=1602
-  _globals['_CONVERTEDCALL']._serialized_end=1631
-  _globals['_CONVERTREPORTREQUEST']._serialized_start=1633
-  _globals['_CONVERTREPORTREQUEST']._serialized_end=1742
-  _globals['_LISTCALLFILESREQUEST']._serialized_start=1744
-  _globals['_LISTCALLFILESREQUEST']._serialized_end=1846
-  _globals['_CALLFILES']._serialized_start=1849
-  _globals['_CALLFILES']._serialized_end=1991
-  _globals['_CALLFILES_NAMESENTRY']._serialized_start=1947
-  _globals['_CALLFILES_NAMESENTRY']._serialized_end=1991
-  _globals['_GETOUTCOMEREQUEST']._serialized_start=1994
-  _globals['_GETOUTCOMEREQUEST']._serialized_end=2156
-  _globals['_OUTCOME']._serialized_start=2158
-  _globals['_OUTCOME']._serialized_end=2281
+  _globals['_WRONGFIELD']._serialized_end=470
+  _globals['_WRONGFIELDS']._serialized_start=472
+  _globals['_WRONGFIELDS']._serialized_end=523
+  _globals['_CHECKEVENTREQUEST']._serialized_start=526
+  _globals['_CHECKEVENTREQUEST']._serialized_end=694
+  _globals['_LISTSCHEMASREQUEST']._serialized_start=696
+  _globals['_LISTSCHEMASREQUEST']._serialized_end=768
+  _globals['_SCHEMALIST']._serialized_start=770
+  _globals['_SCHEMALIST']._serialized_end=859
+  _globals['_LISTEDSCHEMA']._serialized_start=862
+  _globals['_LISTEDSCHEMA']._serialized_end=1108
+  _globals['_LISTEDSCHEMA_KIND']._serialized_start=1005
+  _globals['_LISTEDSCHEMA_KIND']._serialized_end=1108
+  _globals['_CONVERTINPUTSREQUEST']._serialized_start=1110
+  _globals['_CONVERTINPUTSREQUEST']._serialized_end=1199
+  _globals['_CONVERTEVENTREQUEST']._serialized_start=1202
+  _globals['_CONVERTEVENTREQUEST']._serialized_end=1336
+  _globals['_CONVERTANSWERREQUEST']._serialized_start=1339
+  _globals['_CONVERTANSWERREQUEST']._serialized_end=1509
+  _globals['_CONVERTCALLREQUEST']._serialized_start=1511
+  _globals['_CONVERTCALLREQUEST']._serialized_end=1617
+  _globals['_CONVERTEDCALL']._serialized_start=1619
+  _globals['_CONVERTEDCALL']._serialized_end=1648
+  _globals['_CONVERTREPORTREQUEST']._serialized_start=1650
+  _globals['_CONVERTREPORTREQUEST']._serialized_end=1759
+  _globals['_LISTCALLFILESREQUEST']._serialized_start=1761
+  _globals['_LISTCALLFILESREQUEST']._serialized_end=1863
+  _globals['_CALLFILES']._serialized_start=1866
+  _globals['_CALLFILES']._serialized_end=2008
+  _globals['_CALLFILES_NAMESENTRY']._serialized_start=1964
+  _globals['_CALLFILES_NAMESENTRY']._serialized_end=2008
+  _globals['_GETOUTCOMEREQUEST']._serialized_start=2011
+  _globals['_GETOUTCOMEREQUEST']._serialized_end=2173
+  _globals['_OUTCOME']._serialized_start=2175
+  _globals['_OUTCOME']._serialized_end=2298
 # @@protoc_insertion_point(module_scope)

@@ -41,12 +41,14 @@ class WorkflowSchema(_message.Message):
     def __init__(self, inputs: _Optional[str] = ..., result: _Optional[str] = ..., events: _Optional[_Mapping[str, str]] = ..., forms: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class WrongField(_message.Message):
-    __slots__ = ("path", "expected")
+    __slots__ = ("path", "expected", "reason")
     PATH_FIELD_NUMBER: _ClassVar[int]
     EXPECTED_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     path: str
     expected: str
-    def __init__(self, path: _Optional[str] = ..., expected: _Optional[str] = ...) -> None: ...
+    reason: str
+    def __init__(self, path: _Optional[str] = ..., expected: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WrongFields(_message.Message):
     __slots__ = ("fields",)

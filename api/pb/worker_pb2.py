@@ -28,27 +28,29 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import task_requests_pb2 as konik_dot_v1_dot_task__requests__pb2
 konik_dot_v1_dot_task__requests__pb2.DESCRIPTOR
+from konik.api.pb import verdicts_pb2 as konik_dot_v1_dot_verdicts__pb2
+konik_dot_v1_dot_verdicts__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/worker.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x1ckonik/v1/task_requests.proto\"\xc9\x02\n\x0bWorkRequest\x12)\n\x06worker\x18\x01 \x01(\x0b\x32\x19.konik.v1.PollTaskRequest\x12(\n\x07reports\x18\x02 \x03(\x0b\x32\x17.konik.v1.ReportTaskRun\x12\r\n\x05polls\x18\x03 \x01(\r\x12$\n\x04held\x18\x04 \x01(\x0b\x32\x16.konik.v1.HeldAttempts\x12%\n\x06\x63hunks\x18\x05 \x03(\x0b\x32\x15.konik.v1.StreamChunk\x12 \n\x05tasks\x18\x06 \x01(\x0b\x32\x11.konik.v1.TaskSet\x12\x0f\n\x07process\x18\x07 \x01(\t\x12\x14\n\x0cshared_polls\x18\x08 \x03(\x0c\x12\x11\n\twithdraws\x18\t \x01(\x08\x12\x12\n\tkeepalive\x18\xd8\x13 \x01(\x08\x12\x19\n\x10previous_mailbox\x18\xd9\x13 \x01(\t\"\xe6\x01\n\x0bStreamChunk\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\x12\x30\n\x0cscheduled_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04name\x18\x04 \x01(\t\x12\x0e\n\x06offset\x18\x05 \x01(\r\x12\x0e\n\x06pieces\x18\x06 \x03(\t\x12\x13\n\x0bis_complete\x18\x07 \x01(\x08\x12\x12\n\nhas_failed\x18\x08 \x01(\x08\x12\x0c\n\x04tags\x18\t \x03(\t\"H\n\x0cHeldAttempts\x12\x0f\n\x07process\x18\x01 \x01(\t\x12\'\n\x08\x61ttempts\x18\x02 \x03(\x0b\x32\x15.konik.v1.HeldAttempt\"c\n\x0bHeldAttempt\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\x12\x12\n\tis_killed\x18\xf6\x13 \x01(\x08\"\xa1\x03\n\x0cWorkResponse\x12&\n\x05tasks\x18\x01 \x03(\x0b\x32\x17.konik.v1.ScheduledTask\x12\x12\n\ntimeouts_s\x18\x04 \x03(\r\x12\x10\n\x08\x61\x63\x63\x65pted\x18\x02 \x03(\x04\x12(\n\x07refused\x18\x03 \x03(\x0b\x32\x17.konik.v1.RefusedReport\x12(\n\tcancelled\x18\x05 \x03(\x0b\x32\x15.konik.v1.HeldAttempt\x12\x14\n\x0cshared_polls\x18\x06 \x03(\x0c\x12\x15\n\rhas_withdrawn\x18\x07 \x01(\x08\x12&\n\x07overdue\x18\x08 \x03(\x0b\x32\x15.konik.v1.HeldAttempt\x12\x17\n\nis_lagging\x18\t \x01(\x08H\x00\x88\x01\x01\x12\x13\n\x0bleader_rank\x18\n \x01(\r\x12\x12\n\tkeepalive\x18\xd8\x13 \x01(\x08\x12\x10\n\x07mailbox\x18\xd9\x13 \x01(\t\x12\'\n\x08\x65xpected\x18\x0b \x03(\x0b\x32\x15.konik.v1.HeldAttempt\x12\x0e\n\x06worker\x18\x0c \x01(\x0c\x42\r\n\x0b_is_lagging\">\n\rRefusedReport\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12\x0c\n\x04\x63ode\x18\x02 \x01(\x05\x12\x0f\n\x07message\x18\x03 \x01(\t2E\n\x06Worker\x12;\n\x04Work\x12\x15.konik.v1.WorkRequest\x1a\x16.konik.v1.WorkResponse\"\x00(\x01\x30\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/worker.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x1ckonik/v1/task_requests.proto\x1a\x17konik/v1/verdicts.proto\"\x8d\x03\n\x0bWorkRequest\x12)\n\x06worker\x18\x01 \x01(\x0b\x32\x19.konik.v1.PollTaskRequest\x12(\n\x07reports\x18\x02 \x03(\x0b\x32\x17.konik.v1.ReportTaskRun\x12\r\n\x05polls\x18\x03 \x01(\r\x12$\n\x04held\x18\x04 \x01(\x0b\x32\x16.konik.v1.HeldAttempts\x12%\n\x06\x63hunks\x18\x05 \x03(\x0b\x32\x15.konik.v1.StreamChunk\x12 \n\x05tasks\x18\x06 \x01(\x0b\x32\x11.konik.v1.TaskSet\x12\x0f\n\x07process\x18\x07 \x01(\t\x12\x14\n\x0cshared_polls\x18\x08 \x03(\x0c\x12\x11\n\twithdraws\x18\t \x01(\x08\x12\x12\n\tkeepalive\x18\xd8\x13 \x01(\x08\x12\x19\n\x10previous_mailbox\x18\xd9\x13 \x01(\t\x12\x17\n\x0egives_verdicts\x18\xcc! \x01(\x08\x12)\n\x08verdicts\x18\xcd! \x03(\x0b\x32\x16.konik.v1.ValueVerdict\"\xe6\x01\n\x0bStreamChunk\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\x12\x30\n\x0cscheduled_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04name\x18\x04 \x01(\t\x12\x0e\n\x06offset\x18\x05 \x01(\r\x12\x0e\n\x06pieces\x18\x06 \x03(\t\x12\x13\n\x0bis_complete\x18\x07 \x01(\x08\x12\x12\n\nhas_failed\x18\x08 \x01(\x08\x12\x0c\n\x04tags\x18\t \x03(\t\"H\n\x0cHeldAttempts\x12\x0f\n\x07process\x18\x01 \x01(\t\x12\'\n\x08\x61ttempts\x18\x02 \x03(\x0b\x32\x15.konik.v1.HeldAttempt\"c\n\x0bHeldAttempt\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\x12\x12\n\tis_killed\x18\xf6\x13 \x01(\x08\"\xce\x03\n\x0cWorkResponse\x12&\n\x05tasks\x18\x01 \x03(\x0b\x32\x17.konik.v1.ScheduledTask\x12\x12\n\ntimeouts_s\x18\x04 \x03(\r\x12\x10\n\x08\x61\x63\x63\x65pted\x18\x02 \x03(\x04\x12(\n\x07refused\x18\x03 \x03(\x0b\x32\x17.konik.v1.RefusedReport\x12(\n\tcancelled\x18\x05 \x03(\x0b\x32\x15.konik.v1.HeldAttempt\x12\x14\n\x0cshared_polls\x18\x06 \x03(\x0c\x12\x15\n\rhas_withdrawn\x18\x07 \x01(\x08\x12&\n\x07overdue\x18\x08 \x03(\x0b\x32\x15.konik.v1.HeldAttempt\x12\x17\n\nis_lagging\x18\t \x01(\x08H\x00\x88\x01\x01\x12\x13\n\x0bleader_rank\x18\n \x01(\r\x12\x12\n\tkeepalive\x18\xd8\x13 \x01(\x08\x12\x10\n\x07mailbox\x18\xd9\x13 \x01(\t\x12\'\n\x08\x65xpected\x18\x0b \x03(\x0b\x32\x15.konik.v1.HeldAttempt\x12\x0e\n\x06worker\x18\x0c \x01(\x0c\x12+\n\tquestions\x18\xcc! \x03(\x0b\x32\x17.konik.v1.ValueQuestionB\r\n\x0b_is_lagging\">\n\rRefusedReport\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12\x0c\n\x04\x63ode\x18\x02 \x01(\x05\x12\x0f\n\x07message\x18\x03 \x01(\t2E\n\x06Worker\x12;\n\x04Work\x12\x15.konik.v1.WorkRequest\x1a\x16.konik.v1.WorkResponse\"\x00(\x01\x30\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.worker_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_WORKREQUEST']._serialized_start=119
-  _globals['_WORKREQUEST']._serialized_end=448
-  _globals['_STREAMCHUNK']._serialized_start=451
-  _globals['_STREAMCHUNK']._serialized_end=681
-  _globals['_HELDATTEMPTS']._serialized_start=683
-  _globals['_HELDATTEMPTS']._serialized_end=755
-  _globals['_HELDATTEMPT']._serialized_start=757
-  _globals['_HELDATTEMPT']._serialized_end=856
-  _globals['_WORKRESPONSE']._serialized_start=859
-  _globals['_WORKRESPONSE']._serialized_end=1276
-  _globals['_REFUSEDREPORT']._serialized_start=1278
-  _globals['_REFUSEDREPORT']._serialized_end=1340
-  _globals['_WORKER']._serialized_start=1342
-  _globals['_WORKER']._serialized_end=1411
+  _globals['_WORKREQUEST']._serialized_start=144
+  _globals['_WORKREQUEST']._serialized_end=541
+  _globals['_STREAMCHUNK']._serialized_start=544
+  _globals['_STREAMCHUNK']._serialized_end=774
+  _globals['_HELDATTEMPTS']._serialized_start=776
+  _globals['_HELDATTEMPTS']._serialized_end=848
+  _globals['_HELDATTEMPT']._serialized_start=850
+  _globals['_HELDATTEMPT']._serialized_end=949
+  _globals['_WORKRESPONSE']._serialized_start=952
+  _globals['_WORKRESPONSE']._serialized_end=1414
+  _globals['_REFUSEDREPORT']._serialized_start=1416
+  _globals['_REFUSEDREPORT']._serialized_end=1478
+  _globals['_WORKER']._serialized_start=1480
+  _globals['_WORKER']._serialized_end=1549
 # @@protoc_insertion_point(module_scope)

@@ -3,6 +3,7 @@ import datetime
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
+from konik.api.pb import verdicts_pb2 as _verdicts_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -12,7 +13,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class WorkRequest(_message.Message):
-    __slots__ = ("worker", "reports", "polls", "held", "chunks", "tasks", "process", "shared_polls", "withdraws", "keepalive", "previous_mailbox")
+    __slots__ = ("worker", "reports", "polls", "held", "chunks", "tasks", "process", "shared_polls", "withdraws", "keepalive", "previous_mailbox", "gives_verdicts", "verdicts")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     REPORTS_FIELD_NUMBER: _ClassVar[int]
     POLLS_FIELD_NUMBER: _ClassVar[int]
@@ -24,6 +25,8 @@ class WorkRequest(_message.Message):
     WITHDRAWS_FIELD_NUMBER: _ClassVar[int]
     KEEPALIVE_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_MAILBOX_FIELD_NUMBER: _ClassVar[int]
+    GIVES_VERDICTS_FIELD_NUMBER: _ClassVar[int]
+    VERDICTS_FIELD_NUMBER: _ClassVar[int]
     worker: _task_requests_pb2.PollTaskRequest
     reports: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ReportTaskRun]
     polls: int
@@ -35,7 +38,9 @@ class WorkRequest(_message.Message):
     withdraws: bool
     keepalive: bool
     previous_mailbox: str
-    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: _Optional[bool] = ..., keepalive: _Optional[bool] = ..., previous_mailbox: _Optional[str] = ...) -> None: ...
+    gives_verdicts: bool
+    verdicts: _containers.RepeatedCompositeFieldContainer[_verdicts_pb2.ValueVerdict]
+    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: _Optional[bool] = ..., keepalive: _Optional[bool] = ..., previous_mailbox: _Optional[str] = ..., gives_verdicts: _Optional[bool] = ..., verdicts: _Optional[_Iterable[_Union[_verdicts_pb2.ValueVerdict, _Mapping]]] = ...) -> None: ...
 
 class StreamChunk(_message.Message):
     __slots__ = ("task_run_id", "attempt_number", "scheduled_at", "name", "offset", "pieces", "is_complete", "has_failed", "tags")
@@ -78,7 +83,7 @@ class HeldAttempt(_message.Message):
     def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: _Optional[bool] = ...) -> None: ...
 
 class WorkResponse(_message.Message):
-    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "leader_rank", "keepalive", "mailbox", "expected", "worker")
+    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "leader_rank", "keepalive", "mailbox", "expected", "worker", "questions")
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUTS_S_FIELD_NUMBER: _ClassVar[int]
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
@@ -93,6 +98,7 @@ class WorkResponse(_message.Message):
     MAILBOX_FIELD_NUMBER: _ClassVar[int]
     EXPECTED_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
+    QUESTIONS_FIELD_NUMBER: _ClassVar[int]
     tasks: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ScheduledTask]
     timeouts_s: _containers.RepeatedScalarFieldContainer[int]
     accepted: _containers.RepeatedScalarFieldContainer[int]
@@ -107,7 +113,8 @@ class WorkResponse(_message.Message):
     mailbox: str
     expected: _containers.RepeatedCompositeFieldContainer[HeldAttempt]
     worker: bytes
-    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: _Optional[bool] = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: _Optional[bool] = ..., leader_rank: _Optional[int] = ..., keepalive: _Optional[bool] = ..., mailbox: _Optional[str] = ..., expected: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., worker: _Optional[bytes] = ...) -> None: ...
+    questions: _containers.RepeatedCompositeFieldContainer[_verdicts_pb2.ValueQuestion]
+    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: _Optional[bool] = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: _Optional[bool] = ..., leader_rank: _Optional[int] = ..., keepalive: _Optional[bool] = ..., mailbox: _Optional[str] = ..., expected: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., worker: _Optional[bytes] = ..., questions: _Optional[_Iterable[_Union[_verdicts_pb2.ValueQuestion, _Mapping]]] = ...) -> None: ...
 
 class RefusedReport(_message.Message):
     __slots__ = ("number", "code", "message")

@@ -4,6 +4,7 @@ Notes are stored as one string in the module. Programs never read them, and they
 """
 
 from collections.abc import Mapping
+from enum import StrEnum, auto
 from typing import Final
 
 import msgspec
@@ -29,12 +30,53 @@ DECLARED_SIGNATURE: Final = "declared-"
 OUTPUT: Final = "output"
 """A kind in `Notes.values`: by a task's name, the note on its result."""
 
+VARIABLE: Final = "variable"
+"""A kind in `Notes.values`: by a variable's name, a note with only the `ClassCheck` for an operator's value."""
+
 VALIDATIONS: Final = "validations"
 INPUT_VALIDATIONS: Final = "input validations"
 """Kinds in `Notes.values`: the names of the tasks that the compiler has added to validate any value, and an input."""
 
 VALIDATED: Final = "$final"
 """The `VariableValue.claim` of a value that needs no such task. The cluster finds it with the key of that name."""
+BUILT: Final = "built"
+"""The claim of a value whose sender has its class's verdict. No node asks a worker about it, but a run's step does."""
+PLAIN: Final = "plain"
+"""The claim of a value that is spelt as the SDK writes it. No node asks about it, unless its class has code."""
+UNBUILT: Final = "json"
+"""The claim of a value that is a sender's JSON text, from which a worker has yet to build it."""
+
+CLASS_CHECK: Final = "class_check"
+"""Occurs in a module if one of its notes has a `ClassCheck`."""
+
+
+class Asking(StrEnum):
+    """Which values of a type need the verdict of their class."""
+
+    IN_DOUBT = auto()
+    """The class has no code, but its library takes spellings that the cluster does not know."""
+    IF_FITTING = auto()
+    """The class has code that sees only what fits the type. The cluster refuses the rest, unless it has a doubt."""
+    ALWAYS = auto()
+    """The class's code or aliases read the JSON as it was sent, so the type says nothing about that."""
+
+
+class ClassCheck(Struct, omit_defaults=True):
+    """Says how a node gets the verdict of a value's class."""
+
+    asking: Asking
+    task: str
+    """A worker that serves this task has the class."""
+    fingerprints: list[str]
+    """Those that the task's revision can have, the most exact one first."""
+    type: Json
+    """It is `any` if the module lacks its classes, and so never reads it."""
+    digest: str
+    """Stands for the class's name and fields. Two receivers with the same one can share a built value."""
+    parameter: int | None = None
+    """The position of the parameter that has the class, or None for the result."""
+    reads_other_keys: bool = False
+    """Whether the class can need members that neither its fields nor their aliases name."""
 
 
 class Note(Struct, omit_defaults=True):
@@ -61,6 +103,8 @@ class Note(Struct, omit_defaults=True):
     """What a form's markers add to the schema, such as `{"x-total": true}`."""
     refused_names: Json = None
     """Of a record: the names of the fields that its class takes only under an alias."""
+    class_check: Json = None
+    """Of a value from outside: its `ClassCheck`."""
 
     def part(self, key: str) -> Note:
         return self.parts.get(key, BLANK)

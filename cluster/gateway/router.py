@@ -16,7 +16,7 @@ from typing import Final
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
-from konik.cluster.gateway import addresses, merging, planning, starts
+from konik.cluster.gateway import addresses, merging, planning, starts, verdicts
 from konik.cluster.gateway.webhook_refusals import WebhookRefusals
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
@@ -28,6 +28,7 @@ from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.streams.exchange import Exchange
 from konik.cluster.tickets.sources import TaskSources
+from konik.statemachine import questions
 from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import DONE, ClientId, Result, refused
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of
@@ -133,6 +134,15 @@ class Router:
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Runs a command exactly once and returns its result. The command may run even if the caller is cancelled."""
+        until = None if deadline_s is None else monotonic() + deadline_s
+        result = await self._try_command(call, request, deadline_s)
+        if not questions.is_asking(result):
+            return result
+        with self._place(call, result.body) as refusal:
+            send = partial(self._try_command, call)
+            return refusal or await verdicts.resolved(self.partitions, call.tenant, request, result, send, until)
+
+    async def _try_command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         if call.method in switch_plans.SURVEY_BEFORE:
             started = monotonic()
             with self._place(call, request) as refusal:

@@ -50,6 +50,8 @@ class ArgumentType:
                 from_value(message, self._annotation)
         except ValueConversionError as error:
             raise ValueConversionError(f"{self._subject}: {error}") from None
+        if claim := rules.claim_of(self._annotation):
+            message.claim = claim
         return message
 
 

@@ -125,9 +125,18 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
     The form that was `asked` may come from another version of the class, with other fields and defaults. It gets each
     field that it has.
     """
+    is_valid = rules.is_as_built(answer, type(answer), f"the form {type(answer).__name__}")
+    results = form_fields(answer, asked)
+    if claim := rules.VALIDATED if is_valid else rules.claim_of(type(answer)):
+        for result in results.values():
+            result.claim = claim
+    return results
+
+
+def form_fields(answer: object, asked: UserTaskDef | None = None) -> dict[str, VariableValue]:
+    """Like `form_results`, but it neither validates the answer nor says that it has."""
     types = None if asked is None else {each.name: each.type for each in asked.fields}
     results: dict[str, VariableValue] = {}
-    is_valid = rules.is_as_built(answer, type(answer), f"the form {type(answer).__name__}")
     for name, field in record_of(type(answer)).fields.items():
         value, key = getattr(answer, name), field.written
         if types is None or key in types:
@@ -141,8 +150,6 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
             if _is_omitted(answer, field):
                 first, *rest = results[key].unset or [0]
                 results[key].unset = bytes([first | 1, *rest])
-            if is_valid:
-                results[key].claim = rules.VALIDATED
     return results
 
 

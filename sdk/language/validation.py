@@ -54,6 +54,8 @@ class Arrival(StrEnum):
     EVENTS = auto()
     FORM = auto()
     RESULT = auto()
+    VARIABLE = auto()
+    """An operator sets it."""
 
 
 class AutomaticValidation(Validation):
@@ -77,7 +79,7 @@ def construction_task(model: Any, given: Any, workflow: str, name: str) -> Const
     def build(data: Any) -> Any:
         """Builds a model with its own validators."""
         if isinstance(data, ValueConversionError):
-            raise ValueError(_reason(data, given))
+            raise ValueError(reason_for(data, given))
         return model.model_validate(data) if library_of(model) == "pydantic" else model(**data)
 
     build.__annotations__ = {"data": given, "return": model}
@@ -103,7 +105,7 @@ def _check_for(annotation: Any) -> Callable[[Any], Any]:
     def check(value: Any) -> Any:
         """Checks a value with its own class."""
         if isinstance(value, ValueConversionError):
-            raise ValueError(_reason(value, annotation))
+            raise ValueError(reason_for(value, annotation))
         if problem := rules.first_problem(value, annotation):
             raise ValueError(problem.partition(": ")[0] if schema.is_masked(annotation) else problem)
         return value
@@ -112,7 +114,7 @@ def _check_for(annotation: Any) -> Callable[[Any], Any]:
     return check
 
 
-def _reason(refusal: ValueConversionError, annotation: Any) -> str:
+def reason_for(refusal: ValueConversionError, annotation: Any) -> str:
     """Readers see it even if the type has a mask."""
     if not schema.is_masked(annotation):
         return str(refusal)

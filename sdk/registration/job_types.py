@@ -6,12 +6,13 @@ from typing import Any, Final
 
 import msgspec
 
-from konik.api.programs.notes import BLANK, NOTES, Note, Notes
+from konik.api.programs.notes import BLANK, NOTES, OUTPUT, Note, Notes
 from konik.api.programs.tree import WORKERS_DEFAULT, Json
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language.tasks import Task
+from konik.sdk.language.validation import Validation
 from konik.sdk.names import dashed
-from konik.sdk.registration import declared_tasks
+from konik.sdk.registration import class_checks, declared_tasks
 from konik.sdk.registration.tasks import failures_near, is_stub
 from konik.sdk.values import schema
 from konik.sdk.values.notes import NoteReader, ambiguity, without_blanks
@@ -34,8 +35,13 @@ def types_of(task: Task[Any]) -> str:
     declared = {task.name: declared_tasks.described(task, result, reader)} if is_stub(task) else {}
     if declared and (problem := next(filter(None, map(ambiguity, task.types)), None)):
         raise TaskSignatureError(f"{task.name}: {problem}")
-    notes = msgspec.to_builtins(Notes(without_blanks(values), without_blanks(records), declarations=declared))
-    types = {"classes": table.entries, "variables": variables, "result": result, NOTES: json.dumps(notes)}
+    notes = Notes(without_blanks(values), without_blanks(records), declarations=declared)
+    if not declared and not isinstance(task, Validation):
+        for position, name in enumerate(inputs):
+            class_checks.add(notes, ("input", name), task, position, table.ids.__getitem__)
+        class_checks.add(notes, (OUTPUT, task.name), task, None, table.ids.__getitem__)
+    written = json.dumps(msgspec.to_builtins(notes))
+    types = {"classes": table.entries, "variables": variables, "result": result, NOTES: written}
     text = json.dumps(types, separators=(",", ":"))
     if declared and (len(text) > _CHARACTERS_MAX or (result == "any" and task.returns not in (Any, object))):
         raise TaskSignatureError(f"the cluster cannot check the types of {task.name}. Simplify them, or write Any")

@@ -5,7 +5,6 @@ spellings that the plain JSON routes accept.
 """
 
 import json
-import re
 import typing
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -15,6 +14,7 @@ from typing import Annotated, Any, Final
 
 lazy import msgspec
 
+from konik.api.programs import surrogates
 from konik.api.programs.spellings import folded
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
@@ -34,12 +34,6 @@ from konik.sdk.values.reasons import Problem, Refusal
 from konik.sdk.values.records import field_types, record_of
 
 _CACHED_MAX: Final = 4096
-_ESCAPES: Final = re.compile(
-    r"\\\\|\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|(\\ud[89a-f][0-9a-f]{2}|[\ud800-\udfff])", re.IGNORECASE
-)
-"""Its group matches half of a surrogate pair."""
-_FOR_HALF: Final = "\ufdd0"
-"""A noncharacter, which Unicode reserves for a program's internal use."""
 
 
 class WrongFields(ValueConversionError):
@@ -56,11 +50,11 @@ def built(text: str, annotation: Any) -> object:
 
     Raises WrongFields. A ValueAccessError for a `Stored` or `Sealed` part is no verdict, and a later try may succeed.
     """
-    readable = _ESCAPES.sub(lambda found: _FOR_HALF if found[1] else found[0], text)
+    readable = surrogates.marked(text)
     try:
         value = _value(_checked_syntax(readable.strip() or "null"), annotation)
         if readable != text and _has_half(value, annotation):
-            raise Refusal.of("a string has half of a surrogate pair, which UTF-8 cannot hold")
+            raise Refusal.of(surrogates.PROBLEM)
         _require_arrival(value, annotation)
     except RecursionError:
         raise WrongFields({"": "the value is nested too deeply"}) from None
@@ -80,7 +74,7 @@ def _checked_syntax(text: str) -> str:
 def _has_half(value: object, annotation: Any) -> bool:
     with setting(IS_PROBING, True), setting(IS_ENCRYPTED, True):
         written = repr(shape_of(annotation, Dialect.JSON).write(value))
-    return repr(_FOR_HALF)[1:-1] in written
+    return repr(surrogates.MARK)[1:-1] in written
 
 
 def _require_arrival(value: object, annotation: Any) -> None:

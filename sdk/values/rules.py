@@ -9,6 +9,7 @@ from types import NoneType
 from typing import Annotated, Any, Final
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import BUILT, PLAIN, Asking
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import losses
@@ -20,7 +21,7 @@ from konik.sdk.values.codec.trust import TRUST, Trust
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import field_types, hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
-lazy from konik.sdk.values import constraints
+lazy from konik.sdk.values import askings, constraints
 lazy from konik.sdk.values.notes import NoteReader
 
 VALIDATED: Final = FINAL_KEY
@@ -32,7 +33,7 @@ _MISSES: Final = "does not match"
 _BREAKS: Final = "breaks"
 
 
-def _cached[R](function: Callable[..., R]) -> Callable[..., R]:
+def cached_by_annotation[R](function: Callable[..., R]) -> Callable[..., R]:
     """Caches a function whose first argument is an annotation. The metadata of one need not be hashable."""
     remembering = lru_cache(_CACHED_MAX)(function)
 
@@ -47,10 +48,10 @@ def _cached[R](function: Callable[..., R]) -> Callable[..., R]:
     return call
 
 
-_field_types = _cached(field_types)
+_field_types = cached_by_annotation(field_types)
 
 
-@_cached
+@cached_by_annotation
 def needing_python(annotation: Any) -> tuple[str, ...]:
     """Names the rules of a type that only Python can apply, apart from those inside a `Stored` or `Sealed` value."""
     reader = NoteReader(str, opens_envelopes=False)
@@ -62,9 +63,16 @@ def sent(value: object, declared: Any, subject: str) -> VariableValue:
     """Converts a value for a run, which then needs no worker to validate it. Raises ValueConversionError."""
     is_valid = is_as_built(value, declared, subject)
     message = losses.sent(value, declared, subject)
-    if is_valid:
-        message.claim = VALIDATED
+    if claim := VALIDATED if is_valid else "" if isinstance(value, VariableValue) else claim_of(declared):
+        message.claim = claim
     return message
+
+
+def claim_of(declared: Any) -> str:
+    """Returns the claim with which a value that its class has built needs no worker to be accepted."""
+    if (asking := askings.asking_of(declared)) is None:
+        return ""
+    return PLAIN if asking is Asking.IN_DOUBT else BUILT
 
 
 def is_as_built(value: object, declared: Any, subject: str) -> bool:
@@ -150,7 +158,7 @@ def _of_annotated(value: Any, annotation: Any, place: str, is_in_model: bool) ->
     yield from _problems(value, annotation.__origin__, place, is_in_model=is_in_model)
 
 
-@_cached
+@cached_by_annotation
 def _constraints(annotation: Any, is_in_model: bool) -> constraints.Constraints:
     inner, *notes = typing.get_args(annotation)
     return constraints.Constraints(inner, list(filter(constraints.is_of_msgspec, notes)) if is_in_model else notes)
@@ -161,7 +169,7 @@ def _is_only_an_annotation(kind: Any) -> bool:
     return isinstance(kind, type) and hasattr(kind, "__get_pydantic_core_schema__") and not is_record(kind)
 
 
-@_cached
+@cached_by_annotation
 def _adapter(kind: type) -> Any:
     return constraints.adapter_for(kind)
 
@@ -178,7 +186,7 @@ def _of_fields(value: object, annotation: Any, is_in_model: bool) -> Iterator[st
             yield from _problems(item, types[name], f"{kind.__name__}.{name}", is_in_model=is_in_model)
 
 
-@_cached
+@cached_by_annotation
 def _holds_constraint_of_msgspec(annotation: Any) -> bool:
     pending, classes = [annotation], set[type]()
     while pending:

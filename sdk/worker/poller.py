@@ -18,6 +18,7 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRe
 from konik.api.pb.worker_pb2 import HeldAttempts, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, WorkerError
+from konik.sdk.resources.owners import tenant_of
 from konik.sdk.transport.channels import address_of
 from konik.sdk.transport.connection import discovery_of
 from konik.sdk.worker.disowned import DisownedAttempts, name_of
@@ -27,6 +28,7 @@ from konik.sdk.worker.routes import Routes
 from konik.sdk.worker.runner import Runner
 from konik.sdk.worker.slots import Slots
 from konik.sdk.worker.streams import WorkStream
+from konik.sdk.worker.verdicts import Verdicts
 
 QUEUES_MAX, TASK_SET_BYTES_MAX = 2_000, 256 << 10
 """The cluster's limits for the tasks of one stream."""
@@ -76,7 +78,7 @@ class Poller:
         self._client, identity, self._slots, self._outputs, self._outages = parts
         self._runners, tasks = {runner.task.name: runner for runner in runners}, task_set(runners)
         self.queues = (1 << len(tasks.queues)) - 1
-        self._greeting = WorkRequest(worker=identity, tasks=tasks, process=secrets.token_hex(8))
+        self._greeting = WorkRequest(worker=identity, tasks=tasks, process=secrets.token_hex(8), gives_verdicts=True)
         """The constant part of each stream's first message."""
         self._heartbeat = RegisterTaskWorkerRequest(task_worker_id=identity.client_id, only_hosts=True)
         self._heartbeat.task_def_id.name = runners[0].task.name
@@ -86,6 +88,7 @@ class Poller:
         self._loop = asyncio.get_running_loop()
         self._is_draining = self._is_replacement_due = self._is_trim_due = False
         self._disowned = DisownedAttempts(self._client, runners)
+        self._verdicts = Verdicts({runner.task.name: runner.task for runner in runners}, tenant_of(self._client))
 
     @property
     def nodes(self) -> int:
@@ -239,6 +242,8 @@ class Poller:
             for attempt in (each for runner in self._runners.values() for each in runner.running):
                 if (notice := notices.get(name_of(attempt.call.scheduled))) is not None:
                     attempt.cancel(kill=notice.is_killed)
+        for question in answer.questions:
+            self._verdicts.on_question(question, stream.answer)
         if answer.expected:
             self._disowned.on_expected(answer, stream)
         if answer.overdue:

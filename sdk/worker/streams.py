@@ -14,6 +14,7 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.verdicts_pb2 import ValueVerdict
 from konik.api.pb.worker_pb2 import DESCRIPTOR, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
 from konik.sdk.logs import logger
@@ -88,7 +89,7 @@ class WorkStream:
         self._polls: dict[int, int] = {}
         """The number of unanswered polls for each set of queues."""
         self._unsent_polls: list[int] = []
-        self._unsent: deque[tuple[ReportTaskRun, asyncio.Future[bool]] | Output] = deque()
+        self._unsent: deque[tuple[ReportTaskRun, asyncio.Future[bool]] | Output | ValueVerdict] = deque()
         """One queue, so that the last pieces of an attempt arrive before its report."""
         self._sent: dict[int, asyncio.Future[bool]] = {}
         self._backoffs = backoffs(client.chance)
@@ -149,6 +150,12 @@ class WorkStream:
     @property
     def is_writable(self) -> bool:
         return self.is_open and not self._closing
+
+    def answer(self, verdict: ValueVerdict) -> None:
+        """If the stream has ended, its node has asked another worker."""
+        if self.is_writable:
+            self._unsent.append(verdict)
+            self._wakeup.set()
 
     def send(self, output: Output) -> None:
         """Queues the pieces that will be unsent when their turn comes. The stream must be writable."""
@@ -261,12 +268,16 @@ class WorkStream:
                 if self._is_keepalive_due:
                     request.keepalive, self._is_keepalive_due = True, False
                 size = 0
-                while self._unsent and len(request.reports) + len(request.chunks) < REPORTS_MAX:
+                while self._unsent and len(request.reports) + len(request.chunks) + len(request.verdicts) < REPORTS_MAX:
                     if size >= REPORTS_BYTES_MAX:
                         break
                     if isinstance(unsent := self._unsent.popleft(), Output):
                         request.chunks.extend(chunks := unsent.take())
                         size += sum(chunk.ByteSize() for chunk in chunks)
+                        continue
+                    if isinstance(unsent, ValueVerdict):
+                        request.verdicts.append(unsent)
+                        size += unsent.ByteSize()
                         continue
                     report, stored = unsent
                     request.reports.append(report)

@@ -6,6 +6,7 @@ number of calls and messages, and hardly on their content.
 
 import asyncio
 import copy
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -17,10 +18,12 @@ from konik.api.pb.enums_pb2 import TASK_PENDING
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId
 from konik.api.pb.internal_pb2 import ReconcileAttempts
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
+from konik.api.pb.verdicts_pb2 import ValueQuestion, ValueVerdict
 from konik.api.pb.worker_pb2 import DESCRIPTOR, HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
 from konik.cluster.callers.cancellations import Notices
 from konik.cluster.callers.workers import SharedWorker, shared_worker
 from konik.cluster.gateway import mailboxes
+from konik.cluster.gateway.builders import Offer
 from konik.cluster.gateway.router import Router
 from konik.cluster.partitions.interface import method_of
 from konik.cluster.replica.frontend import Call
@@ -35,7 +38,7 @@ from konik.server.telemetry.metrics import CALLS
 from konik.statemachine.commands.workers import check_poll, check_task_set
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.limits import admission
-from konik.statemachine.rejection import Code, invalid
+from konik.statemachine.rejection import Code, Rejection, invalid
 
 METHOD: Final = "Work"
 PATH: Final = f"/{DESCRIPTOR.services_by_name['Worker'].full_name}/{METHOD}"
@@ -133,6 +136,14 @@ def _held_attempt(attempt: _Attempt) -> HeldAttempt:
     return HeldAttempt(task_run_id=TaskRunId.FromString(attempt[0]), attempt_number=attempt[1])
 
 
+def _admitted(verdict: ValueVerdict) -> ValueVerdict:
+    """A built value can be larger than the sent one."""
+    try:
+        return admission.read(ValueVerdict, verdict.SerializeToString())
+    except Rejection as rejection:
+        return ValueVerdict(id=verdict.id, task=verdict.task, wrong=[{"reason": rejection.message}])
+
+
 class _Work(WorkerStream):
     def __init__(
         self, serving: Router, by: Caller, context: RpcContext, streams: _Streams, lag: _LagWatch, leader_rank: int
@@ -163,6 +174,9 @@ class _Work(WorkerStream):
         """The notices that are not written yet."""
         self._unsubscribe: Callable[[], None] = lambda: None
         self._pulse_watch: PulseWatch | None = None
+        self._offer: Offer | None = None
+        self._questions = deque[bytes]()
+        """The serialised ValueQuestions that are not written yet."""
 
     @property
     @override
@@ -188,6 +202,9 @@ class _Work(WorkerStream):
             self._pulse_watch.on_message()
         for chunk in request.chunks:
             await self._chunks.on_chunk(chunk)
+        if self._offer is not None:
+            for verdict in request.verdicts:
+                self._offer.answer(_admitted(verdict))
         for report in request.reports[:]:
             self._report(report)
         if self._shared is not None and not request.polls:
@@ -209,6 +226,9 @@ class _Work(WorkerStream):
                 await self.require(POLL, PollTaskRequest(task_def_id=TaskDefId(name=name)).SerializeToString())
             self._shared, self._worker = shared, shared.poll
             self._lag.add(self._on_lag_change)
+            if request.gives_verdicts:
+                partitions, tasks = self._serving.partitions, shared.tasks.serialised
+                self._offer = Offer(partitions, partitions.config.node, self._by.tenant, tasks, self._on_question)
             if self._leader_rank:
                 self._outcomes.leader_rank = self._leader_rank
                 self.wake_writer()
@@ -223,6 +243,10 @@ class _Work(WorkerStream):
             self._pulse_watch = PulseWatch(self._serving.partitions, self)
         if request.previous_mailbox and request.held.process:
             await mailboxes.post(self._serving.partitions, request.previous_mailbox, request.held.SerializeToString())
+
+    def _on_question(self, question: bytes) -> None:
+        self._questions.append(question)
+        self.wake_writer()
 
     def send_keepalive(self, mailbox: str) -> None:
         self._outcomes.MergeFrom(WorkResponse(keepalive=True, mailbox=mailbox))
@@ -259,6 +283,8 @@ class _Work(WorkerStream):
             return await super().hold(requests)
         finally:
             self._unsubscribe()
+            if self._offer is not None:
+                self._offer.close()
             self._reconcile()
             self._lag.discard(self._on_lag_change)
             if self._pulse_watch is not None:
@@ -389,6 +415,8 @@ class _Work(WorkerStream):
     def _next_batch(self) -> tuple[bytes, list[AssignedTask]]:
         """Builds the next message, up to the size limit, and returns it with the tasks that it delivers."""
         tasks, deliveries = bytearray(), list[AssignedTask]()
+        if self._questions:  # It may be as large as a task, so it has a message of its own.
+            return WorkResponse(questions=[ValueQuestion.FromString(self._questions.popleft())]).SerializeToString(), []
         while len(tasks) < RESPONSE_BYTES_MAX and (delivery := self.polls.take()) is not None:
             deliveries.append(delivery)
             tasks += delivery.response()  # a PollTaskResponse reads as a WorkResponse with one task

@@ -341,7 +341,10 @@ def _error(refused: CallRefused) -> dict[str, object]:
         if key == DETAILS and isinstance(value, bytes):
             details, wrong = Status.FromString(value).details, BadRequest()
             if any(each.Unpack(wrong) for each in details):
-                content["fields"] = [{"path": x.field, "expected": x.description} for x in wrong.field_violations]
+                content["fields"] = [
+                    {"path": field.field, "reason" if field.reason else "expected": field.description}
+                    for field in wrong.field_violations
+                ]
             content["details"] = [
                 {"type": each.TypeName(), "value": base64.b64encode(each.value).decode().rstrip("=")}
                 for each in details

@@ -5,13 +5,15 @@ A child process hosts one, and so does a node that runs as a single process.
 
 import asyncio
 from collections.abc import Coroutine
+from functools import partial
 from typing import Any
 
 from konik.cluster.background import keep_running
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
-from konik.cluster.gateway import mailboxes
+from konik.cluster.gateway import mailboxes, unbuilt_events
+from konik.cluster.gateway.builders import Builders
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
 from konik.cluster.operations import recovery, removal
@@ -51,10 +53,12 @@ class HostedReplica:
         recovery.register(self.local)
         serve_tickets(self.local)
         self._buffer = Buffer()
+        self._builders = Builders()
         if number == DEFINITIONS:
             self._buffer.serve(self.local)
+            self._builders.serve(self.local)
             mailboxes.register(self.local)
-            self.local.operations.update(Announcements(config.node).operations)
+            self.local.operations.update(Announcements(config.node, missing_builders=self._builders.missing).operations)
             removal.register(self.replica)
         self._forker = Forker(self.replica, config, number, runtime.fatal)
         self.replica.services.courier.connect(self._send)
@@ -78,6 +82,8 @@ class HostedReplica:
         reserve = Reserve(self.replica, has_ballast=self.local.number == DEFINITIONS)
         self._tasks.append(keep_running(reserve.run, "disk reserve"))
         self._tasks.append(keep_running(self.replica.growth.run, "growth meter"))
+        asking = partial(unbuilt_events.keep_asking, self.local, self.partitions)
+        self._tasks.append(keep_running(asking, "verdicts on webhooks' events"))
 
     async def listen(self) -> None:
         """Accepts links from the node's other processes."""

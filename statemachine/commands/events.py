@@ -80,14 +80,16 @@ def put_external_event(
         _require_same(context, first, request.content)
         raise already_exists(f"there is an ExternalEvent {event_def.id.name} with guid {event.id.guid} already")
     wf_runs.refuse_erased(context.load(WF_RUNS, wf_run_key(context.tenant, request.wf_run_id)))
-    event.content.CopyFrom(_content(context, event_def, request.content))
+    content, building = receivers.built_content(context, event_def, request.content, request.wf_run_id)
+    event.content.CopyFrom(_content(context, event_def, content))
     if request.HasField("guid"):
         _remember(context, event_def, event)
     if request.needs_receiver:
         receivers.require_run(context, event.id)
     if may_refuse:
         receivers.require_possible(context, event_def, request.wf_run_id)
-    receivers.require_fit(context, event_def, event.content, request.content, request.wf_run_id)
+    receivers.require_fit(context, event_def, event.content, content, request.wf_run_id)
+    building.finish()
     for field in ("thread_run_number", "node_run_position"):
         if request.HasField(field):
             setattr(event, field, getattr(request, field))
@@ -132,7 +134,9 @@ def put_correlated_event(
         event.delivery.CopyFrom(delivered.delivery)
     event.id.key = id.key
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
-    event.content.CopyFrom(_content(context, event_def, request.content))
+    verdicts = None if delivered is None else delivered.verdicts
+    content, building = receivers.built_content(context, event_def, request.content, id.key, verdicts)
+    event.content.CopyFrom(_content(context, event_def, content))
     set_timestamp(event.created_at, context.now_ms)
     digest = _keyed_digest(context, event_def, event)
     if (known := guids.digest_of(context, event.id, event.guid)) is None:
@@ -151,7 +155,8 @@ def put_correlated_event(
         if may_refuse and not config.queue_limit:
             key_guards.require_taker(context, event.id, event_def.declared.waiting_workflows)
         event.may_be_doubled = not config.queue_limit and key_guards.follows_closely(context, event.id)
-    receivers.require_fit(context, event_def, event.content, request.content)
+    receivers.require_fit(context, event_def, event.content, content)
+    building.finish()
     guids.retain(context, event.id, event.guid, digest)
     if (config.queue_limit or config.delete_after_first_correlation) and version.RESERVED_EVENTS.is_active(context.txn):
         event.arrival = context.next_arrival()

@@ -5,13 +5,16 @@ from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, IncidentTotals, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkRepair
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
+from konik.api.programs.notes import VARIABLE
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
+from konik.statemachine.definitions import latest_plan
 from konik.statemachine.limits.names import EVENT_PREFIX, WEBHOOK_PREFIX
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration
+from konik.statemachine.runs.class_verdicts import Building
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.runs.queues import actions
@@ -136,6 +139,12 @@ def _repair(context: Context, request: ResolveIncidentRequest, incident: Inciden
     action = repair.action
     if action.HasField("assign") and not action.assign.variables:
         raise invalid("no variable is given")
+    if action.HasField("assign") and (plan := latest_plan(context, request.wf_spec_name)) is not None:
+        building = Building(context, (), "a value does not fit its variable")
+        built = building.built(plan, VARIABLE, request.repair.assign.variables)
+        building.finish()
+        for name, value in built.items():
+            action.assign.variables[name].CopyFrom(value)
     if action.HasField("rewind") and not action.rewind.WhichOneof("to"):
         raise invalid("no step is given")
     if action.HasField("migrate"):

@@ -12,7 +12,7 @@ from typing import Final
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import VALIDATED
+from konik.api.programs.notes import BUILT, PLAIN, UNBUILT, VALIDATED
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.programs.codec.records import FINAL_KEY
@@ -39,7 +39,7 @@ def is_compared(event_def: ExternalEventDef, content: VariableValue) -> bool:
 
     Equal `Stored` or `Sealed` values have different envelopes, and a class's code can build another value each time.
     """
-    if event_def.type_information.return_type.masked or event_def.has_class_code or content.claim == VALIDATED:
+    if event_def.type_information.return_type.masked or event_def.has_class_code or content.claim not in ("", PLAIN):
         return False
     raw = content.SerializeToString(deterministic=True)
     return not any(mark in raw for mark in _MARKS)
@@ -85,12 +85,20 @@ def differing_inputs(run: Run, given: Mapping[str, VariableValue]) -> Iterator[s
         elif not variable.masked:
             first = context.load(KEPT_VALUES, run.prefix + first_input_part(name)) or variable
             value = given.get(name, plan.variables[name].var_def.default_value)
+            if name in given and _has_built(context, first.value, value):
+                continue
             try:
                 checked = variables.check_input(plan, name, value, context, run.plan.capacity.value_bytes)
                 if _digest(checked) != _digest(first.value):
                     yield name
             except Rejection:
                 yield name
+
+
+def _has_built(context: Context, first: VariableValue, repeated: VariableValue) -> bool:
+    """Whether a worker has built the first value, so that it differs from what its sender repeats."""
+    is_unbuilt = repeated.claim == UNBUILT or (first.claim == VALIDATED and repeated.claim not in (VALIDATED, BUILT))
+    return is_unbuilt and version.ASKED_CLASSES.is_active(context.txn)
 
 
 def _digest(value: VariableValue) -> bytes:

@@ -31,11 +31,13 @@ from konik.api.pb.task_requests_pb2 import (
 )
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import OUTPUT
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
-from konik.statemachine.runs import entrances, final_values, ownership, run_actions, wf_runs
+from konik.statemachine.runs import class_verdicts, entrances, final_values, ownership, run_actions, wf_runs
+from konik.statemachine.runs.class_verdicts import Building
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.node_type import at_node
@@ -120,6 +122,8 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
     if task is None or (attempt := completion.attempt_of(task, request.signature)) is None:
         raise not_found("no task has this token: it is wrong or from another tenant, or the task's run was deleted")
     status = _status(task, report)
+    if status == TASK_SUCCESS and (built := _built_result(task, report.output)) is not None:
+        report.output.CopyFrom(built)
     # A technical error leaves the call open for a result.
     if task.task_run.status not in OPEN or (task.has_postponed_end and _outcome(task) != TASK_FAILED):
         _require_repeat(task, report, status)
@@ -155,12 +159,25 @@ def supply_result(context: Context, request: SupplyResultRequest) -> Empty:
     if at is None or not steps.is_held(at.node_run) or not task.attempt.error.is_result_lost:
         raise failed_precondition(f"the run is not held at a lost result of {task.task_def}")
     completion.add_supplied_attempt(task)
-    _record_from_outside(task, ReportTaskRun(output=request.result), TASK_SUCCESS)
+    result = _built_result(task, request.result) or request.result
+    _record_from_outside(task, ReportTaskRun(output=result), TASK_SUCCESS)
     _require_fit(run, task)
     task.save()
     run_actions.record(run, RunAction.RESCUED, run_actions.by_caller(context, request.reason), "supplied result")
     engine_of(run.plan).end_hold(run, at.thread.number, FailureHold.RETRIED)
     return Empty()
+
+
+def _built_result(task: Task, sent: VariableValue) -> VariableValue | None:
+    """Returns None if the result stands as it was sent. Raises like `Building.built`."""
+    context, plan = task.context, task.plan
+    if plan is None or (to := class_verdicts.receiver(context, plan, (OUTPUT, task.task_def))) is None:
+        return None
+    problem = f"the task {task.task_def} cannot take this result"
+    building = Building(context, class_verdicts.owner_of(task.task_run.id.wf_run_id), problem)
+    built = building.built_for_any([to], sent)
+    building.finish()
+    return None if built is sent else built
 
 
 def _record_from_outside(task: Task, report: ReportTaskRun, status: TaskStatus) -> None:

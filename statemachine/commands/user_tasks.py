@@ -31,6 +31,7 @@ from konik.statemachine.queries import form_masks
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs import (
+    built_answers,
     form_proposals,
     form_returns,
     form_secrets,
@@ -253,11 +254,16 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         request = deepcopy(request)
         for field, value in whole.items():
             request.results[field].CopyFrom(value)
+    building = None if run is None else built_answers.building_for(run, task)
+    if run is not None and building is not None:
+        request = built_answers.with_built_results(run, task, building, request)
     if run is not None and task.status in OPEN and version.CHECKED_ANSWERS.is_active(context.txn):
         is_strict = is_person or request.check_constraints or run.plan.is_strict_in(context.txn)
         if wrong := engine_of(run.plan).check_answer(run, task, request.results, is_strict=is_strict):
             raise wrong_fields(f"the answer does not fit the form {task.user_task_def_id.name}", wrong)
     _check(context, task, request, takes_null=run is not None and run.plan.semantics.keeps_null)
+    if building is not None:
+        building.finish()
     if task.status not in OPEN:
         _require_repetition(context, task, user, request)
         return Empty()

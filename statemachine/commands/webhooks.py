@@ -6,23 +6,26 @@ incident: the conversion in the delivery's home, and the event in the home of it
 
 from typing import Final
 
+from google.protobuf.empty_pb2 import Empty
+
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.api.pb.internal_pb2 import DeliveredEvent, DeliveryOutcome, IncidentAction, IncidentOutcome
+from konik.api.pb.internal_pb2 import DeliveredEvent, DeliveryOutcome, IncidentAction, IncidentOutcome, PutVerdict
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery, WebhookExcerpt, WebhookRoute
 from konik.statemachine import limits, messages, version
 from konik.statemachine.commands import events
-from konik.statemachine.context import Context
+from konik.statemachine.context import Context, Sent
 from konik.statemachine.programs.codec.records import FINAL_KEY
 from konik.statemachine.queries import webhooks
 from konik.statemachine.queries.webhook_payloads import Payload, selection_of
-from konik.statemachine.registry import StoredAnswer, Traits, command
+from konik.statemachine.questions import NeedsVerdicts
+from konik.statemachine.registry import StoredAnswer, Traits, command, internal
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import entrances, ownership
 from konik.statemachine.runs.bulk_jobs import progress
-from konik.statemachine.runs.events import late_incidents, uuid_keys, webhook_deliveries
+from konik.statemachine.runs.events import late_incidents, unbuilt_events, uuid_keys, webhook_deliveries
 from konik.statemachine.runs.incidents import records, resolution
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
@@ -143,8 +146,55 @@ def _on_event(context: Context, event: DeliveredEvent) -> None:
         request.key = key
         context.send(_on_event, event)
         return
+    if version.ASKED_CLASSES.is_active(context.txn) and unbuilt_events.first(context, id) is not None:
+        unbuilt_events.append(context, event)
+        return
     try:
-        events.put_correlated_event(context, request, delivered=event)
+        _put(context, event)
+    except NeedsVerdicts as needs:
+        unbuilt_events.append(context, event, needs.questions[0])
+
+
+@internal("konik.PutVerdict", PutVerdict, since=version.ASKED_CLASSES)
+def put_verdict(context: Context, request: PutVerdict) -> Empty:
+    """A verdict that comes twice does no harm, because it fits only the question that it answers."""
+    context.sent.append(Sent(request.tenant, _on_verdict.name, request))
+    return Empty()
+
+
+def _on_unbuilt_refused(context: Context, given: PutVerdict, reason: str) -> None:
+    if (found := unbuilt_events.first(context, given.id)) is not None:
+        place, waiting = found
+        _on_event_refused(context, waiting.event, reason)
+        _continue_after(context, place, given.id)
+
+
+@messages.on("PutUnbuiltEvent", PutVerdict, otherwise=_on_unbuilt_refused)
+def _on_verdict(context: Context, given: PutVerdict) -> None:
+    """Tries the first event that waits at the key, with the verdict if there is one."""
+    if (found := unbuilt_events.first(context, given.id)) is None:
+        return
+    place, waiting = found
+    if given.HasField("verdict") and given.verdict.id == waiting.question.id:
+        waiting.event.verdicts.append(given.verdict)
+    try:
+        _put(context, waiting.event)
+    except NeedsVerdicts as needs:
+        unbuilt_events.put(context, place, waiting.event, needs.questions[0])
+    else:
+        _continue_after(context, place, given.id)
+
+
+def _continue_after(context: Context, place: bytes, id: CorrelatedEventId) -> None:
+    context.txn.delete(place)
+    if unbuilt_events.first(context, id) is not None:
+        context.send(_on_verdict, PutVerdict(id=id))
+
+
+def _put(context: Context, event: DeliveredEvent) -> None:
+    """Raises Rejection. It has changed nothing if that is NeedsVerdicts."""
+    try:
+        events.put_correlated_event(context, event.request, delivered=event)
     except Rejection as rejection:
         if rejection.code is not Code.ALREADY_EXISTS:
             raise

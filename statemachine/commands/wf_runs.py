@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection
+from copy import deepcopy
 from typing import Final
 
 from google.protobuf.empty_pb2 import Empty
@@ -53,6 +54,7 @@ from konik.statemachine.runs import (
     variables,
     wf_runs,
 )
+from konik.statemachine.runs.class_verdicts import Building, Owner
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import memory, successors
 from konik.statemachine.runs.incidents import compensations, membership
@@ -99,6 +101,7 @@ def start_or_use(
             return _use(context, request, twin)
         twins.on_started(context, id.id)
     if not is_scheduled:  # A stored schedule keeps its rules.
+        request = _with_built_inputs(context, plan, request)
         require_strings(context, plan, request)
     is_id_generated &= existing is None
     inherited = _start(context, request, plan, wf_run, existing, is_id_generated=is_id_generated, starter=starter)
@@ -107,6 +110,26 @@ def start_or_use(
     if request.answer_with_id:
         return WfRun(id=id, converted_inputs=converted)
     return answer._replace(additions=WfRun(converted_inputs=converted).SerializeToString()) if converted else answer
+
+
+def _with_built_inputs(context: Context, plan: Plan, request: RunWfRequest) -> RunWfRequest:
+    """Raises NeedsVerdicts, or INVALID_ARGUMENT for inputs that their types or their classes refuse."""
+    if not plan.programs.class_checks:
+        return request
+    building = building_of_inputs(context, plan, ("runs", request.id) if request.HasField("id") else ())
+    inputs = building.built(plan, "input", request.variables)
+    if building.is_unfinished:
+        checked = variables.check_inputs(plan.entrypoint, inputs, context, plan.capacity.value_bytes)
+        engine_of(plan).check_inputs(context, plan, checked)
+        building.finish()
+    built = deepcopy(request)
+    for name, value in inputs.items():
+        built.variables[name].CopyFrom(value)
+    return built
+
+
+def building_of_inputs(context: Context, plan: Plan, owner: Owner) -> Building:
+    return Building(context, owner, f"the inputs do not fit {plan.name}")
 
 
 def check_request(request: RunWfRequest) -> None:

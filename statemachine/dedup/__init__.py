@@ -14,7 +14,7 @@ from google.protobuf.empty_pb2 import Empty
 from xxhash import xxh3_64_digest
 
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import limits, version
+from konik.statemachine import limits, questions, version
 from konik.statemachine.context import Context
 from konik.statemachine.dedup import idempotency, ledger
 from konik.statemachine.entry import DONE, ClientId, Command, CommandId, Process, Result, refused
@@ -102,10 +102,11 @@ class Results:
     def remember(self, command: Command, result: Result) -> None:
         """Stores the result under every id with which the command may be sent again.
 
-        The wrong partition's refusal is not stored under the client's id, with which the command must still run.
+        The wrong partition's refusal and a question are not stored under the client's id, with which the command must
+        still run.
         """
         self._remember_number(command, result)
-        if (id := command.client_id) is None or routing.refused_slot(result) is not None:
+        if (id := command.client_id) is None or routing.refused_slot(result) is not None or questions.is_asking(result):
             return
         if not id.created_ms and (key := idempotency.key_of(self._view, command)):
             idempotency.remember(self._view, command, key, result, self._now_ms)

@@ -102,7 +102,7 @@ _FIELDS_BY_LIMIT: Final = {
         SupplyResultRequest.reason
         ApplyWorkflowMigrationPlanRequest.reason ApplyWorkflowMigrationPlanRequest.caller MigrateWfSpecRequest.reason
         SwitchRule.reason SwitchRule.caller ServerACL.user_groups[]
-        GetStartFormRequest.key SendOwnRequestRequest.name
+        GetStartFormRequest.key SendOwnRequestRequest.name ValueVerdict.id ValueVerdict.task
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression EditScheduleRequest.cron_expression",
     RUN_ID_BYTES_MAX: "RunWfRequest.id ConvertInputsRequest.id",
@@ -150,6 +150,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListSchemasRequest.bookmark ListOwnRunsRequest.bookmark SearchWfRunRequest.started_by
         ListWebhooksRequest.bookmark
         FindRunsRequest.bookmark FindRunsRequest.text
+        ValueVerdict.fields[] ValueVerdict.problem WrongField.path WrongField.expected WrongField.reason
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
     # First the data, and then the references.
@@ -231,7 +232,7 @@ _FIELDS_BY_LIMIT: Final = {
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
         WorkRequest.chunks StreamChunk.pieces RunWfRequest.headers RunWfsRequest.starts WorkRequest.shared_polls
-        StreamChunk.tags ListFormsRequest.user_groups ServerACL.user_groups
+        StreamChunk.tags ListFormsRequest.user_groups ServerACL.user_groups WorkRequest.verdicts ValueVerdict.wrong
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs
@@ -253,7 +254,7 @@ _FIELDS_BY_LIMIT: Final = {
         RunWfRequest.variables ScheduleWfRequest.variables TimeZone.transitions TimeZone.offsets
         EditScheduleRequest.variables EditScheduleRequest.removed_variables
         CompleteUserTaskRunRequest.results SaveUserTaskRunProgressRequest.results GuestRequest.results
-        StartOwnRunRequest.inputs AnswerOwnFormRequest.results
+        StartOwnRunRequest.inputs AnswerOwnFormRequest.results ValueVerdict.fields
         PutPrincipalRequest.per_tenant_acls ServerACLs.acls
         AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts TaskSet.queues
     """,
@@ -296,6 +297,7 @@ TOTALS: Final[Mapping[str, Totals]] = {
     "RunWfRequest": _WITH_LARGE_VALUES,
     "RunWfsRequest": Totals(bytes_max=LARGE_BYTES_MAX.most),
     "ReportTaskRun": _WITH_LARGE_VALUES,
+    "ValueVerdict": _WITH_LARGE_VALUES,
     "WorkRequest": Totals(bytes_max=12 << 20),
     "ScheduleWfRequest": _WITH_LARGE_VALUES,
     "EditScheduleRequest": _WITH_LARGE_VALUES,
@@ -494,8 +496,8 @@ def _rule(field: FieldDescriptor) -> _Rule:
     name, inner = field.full_name.removeprefix("konik.v1."), field.message_type
     if is_map := inner is not None and _MAP_KEY in inner.fields_by_name:
         inner = inner.fields_by_name["value"].message_type
-    if name == "WorkRequest.reports":
-        inner = None  # One report must not end its stream.
+    if name in ("WorkRequest.reports", "WorkRequest.verdicts"):
+        inner = None  # One of them must not end its stream.
     if field.is_repeated:
         return _Rule(name, FIELDS.get(name), FIELDS.get(f"{name}[]"), inner, is_map)
     return _Rule(name, None, FIELDS.get(name), inner, False, FIELDS.get(name) is JSON_BYTES_MAX)

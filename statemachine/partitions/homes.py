@@ -89,6 +89,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.EventReceipt: _run("sender.wf_run_id"),
     internal.SentEvent: recipient,
     internal.DeliveredEvent: _at("request", _key_of_event),
+    internal.PutVerdict: _at("id", slots.of_correlation),
     internal.DeliveryOutcome: _run("delivery"),
     internal.IncidentAction: _run("wf_run_id"),
     internal.LostAttempt: _run("attempt.task_run_id.wf_run_id"),

@@ -10,6 +10,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from konik.api.pb.incidents_pb2 import IncidentTotals, ResolveIncidentRequest
+from konik.statemachine import questions
 from konik.statemachine.entry import Command, Result
 from konik.statemachine.registry import METHODS, SURVEYS
 from konik.statemachine.rejection import Code
@@ -48,12 +49,13 @@ def conclude(method: str, request: bytes, answers: Sequence[Result]) -> bytes | 
 
 
 def as_sent(command: Command) -> bytes:
-    """Returns the request without the survey's findings, which may differ between the retries of one client id."""
+    """Returns the request without what a gateway has added, which may differ between the retries of one client id."""
     if command.method != _RESOLVE_INCIDENT or command.client_id is None:
-        return command.request
+        return questions.without_verdicts(command.request)
     try:
         request = ResolveIncidentRequest.FromString(command.request)
     except DecodeError:
         return command.request
     request.ClearField("totals")
+    request.DiscardUnknownFields()
     return request.SerializeToString(deterministic=True)

@@ -1,6 +1,11 @@
 """Reads the notes of a module. A tenant wrote them, and registration does not check them, as in earlier releases."""
 
-from konik.api.programs.notes import NOTES, Notes
+from contextlib import suppress
+
+import msgspec
+
+from konik.api.programs.exchanges import Key
+from konik.api.programs.notes import NOTES, ClassCheck, Notes
 from konik.api.programs.tree import Json
 from konik.statemachine.programs import documents
 from konik.statemachine.programs.codec import Codec
@@ -25,3 +30,13 @@ def checked_notes(module: Json) -> Notes:
     except InvalidProgram, ValueError:
         return Notes()
     return notes
+
+
+def class_checks_in(notes: Notes) -> dict[Key, ClassCheck]:
+    """A malformed one counts as none."""
+    found: dict[Key, ClassCheck] = {}
+    for kind, values in notes.values.items():
+        for name, note in values.parts.items():
+            with suppress(msgspec.ValidationError):
+                found[kind, name] = msgspec.convert(note.class_check, ClassCheck)
+    return found

@@ -10,7 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.api.programs import exchanges, tree
 from konik.api.programs.class_names import ClassNames
-from konik.api.programs.notes import BLANK, VALIDATIONS, DeclaredTask, Notes
+from konik.api.programs.notes import BLANK, CLASS_CHECK, VALIDATIONS, ClassCheck, DeclaredTask, Notes
 from konik.api.programs.serialization import dump, parse_block
 from konik.api.programs.walker import find, rewrite
 from konik.statemachine import version
@@ -23,10 +23,11 @@ from konik.statemachine.plan.declared_results import DeclaredResult
 from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.node_code import CodeSearch, loop_variables
-from konik.statemachine.plan.notes import checked_notes
+from konik.statemachine.plan.notes import checked_notes, class_checks_in
 from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
+from konik.statemachine.programs.codec import WireType
 from konik.statemachine.programs.codec.screens import InputScreens
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
@@ -60,6 +61,7 @@ class Programs:
         self._declared_results: dict[str, DeclaredResult] = {}
         self._declared_answers: dict[tuple[str, str], DeclaredResult] = {}
         self._declared_contents: dict[tuple[str, bool], DeclaredResult] = {}
+        self._checked_types: dict[exchanges.Key, WireType] = {}
 
     @cached_property
     def module(self) -> Module:
@@ -198,6 +200,22 @@ class Programs:
         if not self.may_validate or not node.HasField("task"):
             return False
         return node.task.task_def_id.name in self.notes.values.get(kind, BLANK).parts
+
+    @cached_property
+    def class_checks(self) -> dict[exchanges.Key, ClassCheck]:
+        """For each value from outside whose class may have to judge it. Most notes are never parsed."""
+        has_any = CLASS_CHECK in self._spec.module or CLASS_CHECK in self._spec.job.types
+        return class_checks_in(self.checking.notes) if has_any else {}
+
+    def checked_type(self, key: exchanges.Key) -> WireType:
+        """Returns the type in one of the `class_checks`. A malformed one counts as `any`."""
+        if key not in self._checked_types:
+            codec = self.checking.module.definitions.codec
+            try:
+                self._checked_types[key] = codec.link(self.class_checks[key].type)
+            except InvalidProgram:
+                self._checked_types[key] = codec.link("any")
+        return self._checked_types[key]
 
     def _linked(self, task: DeclaredTask) -> DeclaredResult:
         return DeclaredResult(task, self.module.definitions.codec, self.notes, self.module.definitions.language)

@@ -65,7 +65,8 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
     with reader.as_context() as context:
         is_large = plan is not None and plan.has_large_values and not request.failure
         conversion = Conversion(context, plan, limits.LARGE_VALUE_BYTES_MAX if is_large else limits.VALUE_BYTES_MAX)
-        target.MergeFrom(conversion.value(incoming.parse(reader, request.json), declared, described, "", note))
+        key = (OUTPUT, name) if call.attempts[-1].error.is_result_lost and not request.failure else None
+        target.MergeFrom(conversion.value(incoming.parse(reader, request.json), declared, described, "", note, key))
     if conversion.wrong:
         raise conversion.refusal(
             f"the {'content' if request.failure else 'result'} does not fit {request.failure or name}"

@@ -5,7 +5,7 @@ before the log: a refused value is never stored, and its rules can change withou
 The exception is `event_content`, with which a command also converts a webhook's delivery.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import ExternalEventId, WfRunId
@@ -18,7 +18,7 @@ from konik.api.pb.schemas_pb2 import (
     Outcome,
 )
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_USER_TASK, ACL_WORKFLOW, ANSWER, READ, RUN
-from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
+from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.api.programs.exchanges import UNKNOWN, Key
@@ -39,6 +39,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
 from konik.statemachine.runs import (
+    built_answers,
     form_proposals,
     form_secrets,
     form_successors,
@@ -67,7 +68,8 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     inputs = (variables.keys() - {TASK_OPTIONS}).intersection(typed.document.get("inputs", variables))
     start = RunWfRequest(wf_spec_name=name, if_version=started.spec.id)
     bytes_max = plan.capacity.value_bytes
-    for each in inputs & typed.input_screens.passing(given) if plan.semantics.has_codec else ():
+    screened = {name: document for name, document in given.items() if ("input", name) not in plan.programs.class_checks}
+    for each in inputs & typed.input_screens.passing(screened) if plan.semantics.has_codec else ():
         if (value := incoming.unchecked(given[each], variables[each].var_def.type_def, bytes_max)) is not None:
             start.variables[each].CopyFrom(value)
     missing = [x for x, each in variables.items() if each.required and x not in given]
@@ -81,7 +83,8 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
         for each in filter(inputs.__contains__, rest):
             declared, note = variables[each].var_def.type_def, typed.notes.on_value("input", each)
             described = types.get(each, UNKNOWN)
-            start.variables[each].CopyFrom(conversion.value(given[each], declared, described, pointer("", each), note))
+            value = conversion.value(given[each], declared, described, pointer("", each), note, ("input", each))
+            start.variables[each].CopyFrom(value)
     if conversion.wrong:
         raise conversion.refusal(f"the inputs do not fit {name}")
     return _with_own_files(reader, start, request.id)
@@ -145,7 +148,8 @@ def event_content(
     first = None
     for plan, described in types:
         conversion, note = Conversion(context, plan), plan.programs.notes.on_value("event", name) if plan else BLANK
-        value = conversion.value(read(Place.of_value(context, plan, described)), declared, described, "", note)
+        document = read(Place.of_value(context, plan, described))
+        value = conversion.value(document, declared, described, "", note, ("event", name))
         if not conversion.wrong:
             return value
         first = first or conversion
@@ -197,6 +201,9 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     list_secrets(reader, form)
     with reader.as_context() as context:
         conversion, described = Conversion(context, types.plan), types.fields
+        to = conversion.receiver(built_answers.key_of(form))
+        if to is not None and conversion.leaves_to_class(to, given):
+            return _left_to_class(form, given, answer)
         shown = {*form.results, *form_proposals.for_omitted(types.plan, form, {})}
         required = [x for x, each in fields.items() if each.required and x not in shown]
         given |= conversion.omitted_nones({x: described.get(x, UNKNOWN) for x in required if x not in given})
@@ -219,6 +226,16 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
             conversion.wrong = engine_of(run.plan).check_answer(run, form, whole, is_strict=True) | conversion.wrong
     if conversion.wrong:
         raise conversion.refusal(f"the answer does not fit the form {name}")
+    return answer
+
+
+def _left_to_class(
+    form: UserTaskRun, given: Mapping[str, Json], answer: CompleteUserTaskRunRequest
+) -> CompleteUserTaskRunRequest:
+    """Gives the answer the JSON of each member, whatever its key. A secret's asterisks still stand for its value."""
+    for key, document in given.items():
+        is_kept = key in form.secret_fields and document == MASK.str
+        answer.results[key].CopyFrom(MASK if is_kept else incoming.unbuilt(document))
     return answer
 
 

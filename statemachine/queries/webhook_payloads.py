@@ -8,17 +8,20 @@ from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookRoute, WebhookSelection
-from konik.api.programs import webhook_routes
+from konik.api.programs import surrogates, webhook_routes
+from konik.api.programs.notes import UNBUILT, Asking, ClassCheck
 from konik.api.programs.spellings import folded
 from konik.api.programs.tree import Json
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context, Reader
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.records import RecordType
 from konik.statemachine.queries import conversions, schemas
 from konik.statemachine.queries.plain_json import incoming
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import Rejection, invalid
+from konik.statemachine.runs import class_verdicts
 from konik.statemachine.storage.tables import EXTERNAL_EVENT_DEFS, external_event_def_key
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
@@ -57,10 +60,21 @@ class Payload:
         key = self._at(route.key)
         if type(key) not in (str, int) or not 0 < len(str(key).encode()) <= limits.EVENT_RECIPIENT_BYTES_MAX:
             raise invalid(f"the key is missing: the body has no short string or integer at {route.key}")
+        if self._has_halves and surrogates.MARK in str(key):
+            raise invalid(f"the key at {route.key} cannot be used: {surrogates.PROBLEM}")
         return str(key)
 
     def content(self, route: WebhookRoute) -> VariableValue:
         """Raises Rejection. A field that no version of a workflow declares is dropped, because it may be a secret."""
+        content = self._converted(route)
+        if self._has_halves and content.claim == UNBUILT:  # Only its class knows which parts it reads.
+            field = "json_arr" if content.json_arr else "json_obj"
+            setattr(content, field, surrogates.unmarked(getattr(content, field)))
+        elif self._has_halves and surrogates.MARK.encode() in content.SerializeToString():
+            raise invalid(f"the content does not fit the event {route.event}: {surrogates.PROBLEM}")
+        return content
+
+    def _converted(self, route: WebhookRoute) -> VariableValue:
         context = self._context
         information = schemas.require_event_def(context, route.event).type_information
         if not information.HasField("return_type"):
@@ -68,6 +82,10 @@ class Payload:
 
         document = self._at(route.content)
         readers = list(conversions.readers(context, schemas.receivers(context, route.event), route.event))
+        check = _check_of(context, readers[0][0], route.event)
+        if check is not None and (check.reads_other_keys or check.asking is Asking.ALWAYS):
+            # A run gets only what the class keeps of it.
+            return conversions.event_content(context, route.event, information.return_type, readers, lambda _: document)
         converted = partial(conversions.event_content, context, route.event, information.return_type, readers)
 
         def known_to_any() -> Json:
@@ -97,14 +115,35 @@ class Payload:
     def _strict(self) -> Json:
         yield_point()
         try:
-            return json_text.parse(self._body.decode())
+            return json_text.parse(self._text)
         except ValueError:
             return _INVALID
 
     @cached_property
+    def _text(self) -> str:
+        """Raises UnicodeDecodeError."""
+        if not version.HALF_SURROGATES.is_active(self._context.txn):
+            return self._body.decode()
+        return surrogates.marked(self._body.decode())
+
+    @property
+    def _has_halves(self) -> bool:
+        return surrogates.MARK in self._text and surrogates.MARK.encode() not in self._body
+
+    @cached_property
     def _exact(self) -> Json:
         """Its numbers have all their digits."""
-        return incoming.with_all_digits(self._strict, self._body.decode())
+        return incoming.with_all_digits(self._strict, self._text)
+
+
+def _check_of(reader: Reader, plan: Plan | None, event: str) -> ClassCheck | None:
+    to = None if plan is None else class_verdicts.receiver(reader, plan, ("event", event))
+    return None if to is None else to.check
+
+
+def _place_of(reader: Reader, plan: Plan | None, described: Json, event: str) -> Place:
+    is_whole = (check := _check_of(reader, plan, event)) is not None and check.reads_other_keys
+    return Place.of_value(reader, None if is_whole else plan, described)
 
 
 def selection_of(reader: Reader, route: WebhookRoute) -> WebhookSelection:
@@ -113,7 +152,8 @@ def selection_of(reader: Reader, route: WebhookRoute) -> WebhookSelection:
     event_def = reader.definition(EXTERNAL_EVENT_DEFS, external_event_def_key(reader.tenant, route.event))
     if event_def is not None and event_def.type_information.HasField("return_type"):
         readers = conversions.readers(reader, schemas.receivers(reader, route.event), route.event)
-        selection.shapes.extend(_shapes(Place.of_all(reader, [Place.of_value(reader, *typed) for typed in readers])))
+        places = [_place_of(reader, plan, described, route.event) for plan, described in readers]
+        selection.shapes.extend(_shapes(Place.of_all(reader, places)))
     selection.digest = blake2b(selection.SerializeToString(deterministic=True), digest_size=16).digest()
     return selection
 

@@ -176,6 +176,10 @@ class Engine(ABC):
         """
         return {}
 
+    def joined_answer(self, context: Context, results: Mapping[str, VariableValue]) -> VariableValue | None:
+        """Returns the fields of an answer as the one value that its class judges, or None if one is malformed."""
+        return None
+
     def check_event(
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:

@@ -10,6 +10,8 @@ from typing import Final
 from google.protobuf.message import Message
 
 from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, WRITE_METADATA
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import BUILT, VALIDATED
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_plan
@@ -35,12 +37,20 @@ def require_trusted(reader: Reader, request: Message) -> None:
 
 
 def _drop_untrusted_claims(reader: Reader, entrance: Entrance) -> None:
-    """Without its claim, a value is validated by a worker. An event without receivers may get any."""
+    """Without the claim `$final`, a run validates the value. An event without receivers may get any."""
     if claiming := [value for _, value in entrance.values if value.claim]:
         may_deploy = (reader.allows((ACL_WORKFLOW, WRITE_METADATA), name) for name in entrance.workflows or [""])
         if not all(may_deploy):
             for value in claiming:
-                value.ClearField("claim")
+                _weaken_claim(reader, value)
+
+
+def _weaken_claim(reader: Reader, value: VariableValue) -> None:
+    if not version.ASKED_CLASSES.is_active(reader.txn):
+        value.ClearField("claim")
+        return
+    if value.claim == VALIDATED:
+        value.claim = BUILT
 
 
 def refusal(reader: Reader, entrance: Entrance) -> Rejection | None:

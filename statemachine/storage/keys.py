@@ -45,6 +45,7 @@ CORRELATED_EVENT = b"c"
 CORRELATION_WAITER = b"k"
 EVENT_QUEUE = b"E"
 KEY_GUARD = b"!"
+UNBUILT_EVENT = b"?"
 LIMIT_DEF = b"F"
 LIMIT_KEY = b"G"
 PERMIT = b"K"
@@ -104,6 +105,7 @@ HOMES: Final[dict[bytes, int]] = {
     CORRELATION_WAITER: 3,
     EVENT_QUEUE: 3,
     KEY_GUARD: 3,
+    UNBUILT_EVENT: 3,
     LIMIT_KEY: 3,
     PERMIT: 3,
 }

@@ -404,6 +404,11 @@ def event_queue_key(tenant: str, event_id: CorrelatedEventId) -> bytes:
     return _correlation(keys.EVENT_QUEUE, tenant, event_id.external_event_def_id.name, event_id.key)
 
 
+def unbuilt_events_prefix(tenant: str, event_id: CorrelatedEventId) -> bytes:
+    """The keys of the events are this prefix followed by their arrivals."""
+    return _correlation(keys.UNBUILT_EVENT, tenant, event_id.external_event_def_id.name, event_id.key)
+
+
 def webhook_delivery_key(tenant: str, id: WfRunId) -> bytes:
     return keys.wf_run(tenant, id) + keys.PART_WEBHOOK_DELIVERY
 

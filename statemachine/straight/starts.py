@@ -123,6 +123,9 @@ class RunTemplate:
         if (plan.events_since_start or plan.entrypoint.interrupts) and context.txn.first(prefix, keys.after(prefix)):
             raise Declined("early event")
         given = request.variables
+        if plan.programs.class_checks:
+            given = (building := wf_runs.building_of_inputs(context, plan, ())).built(plan, "input", given)
+            building.finish()
         values = {each: ingest(given[each], declared, each, context) for each, declared in self._inputs}
         if not plan.is_task:
             engine_of(plan).check_inputs(context, plan, values)

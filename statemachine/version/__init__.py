@@ -687,6 +687,10 @@ TIME_SHORTHANDS: Final = Change(9)
 """In this language version, time formats have the directives that stand for several others, such as `%X`."""
 PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
+ASKED_CLASSES: Final = Change(9)
+"""A command takes a value from outside only as its class has built it, if the receiver's notes name a check."""
+HALF_SURROGATES: Final = Change(9)
+"""Half of a surrogate pair fails a webhook's delivery only in a part that is read."""
 FINAL_RECORDS: Final = Change(9)
 """In this language version, a run marks the records that it sends to Python code, so no hook changes them twice."""
 SERIALIZED_FIELDS: Final = Change(9)

@@ -256,6 +256,9 @@ _ADDED_IN_8: Final = {
 }
 
 _ADDED_IN_9: Final = {
+    "PutVerdict": "tenant id verdict",
+    "ValueVerdict": "id task value fields wrong problem",
+    "WrongField": "path expected reason",
     "ExpireResults": "node nonce last_number",
     "DeleteWebhookRequest": "force",
     "PutExternalEventDefRequest": "has_class_code",

@@ -62,6 +62,7 @@ ADDITIONS = {
     "schedule_control_pb2",
     "schedules_pb2",
     "schemas_pb2",
+    "verdicts_pb2",
     "shares_pb2",
     "splits_pb2",
     "standalone_pb2",

@@ -37,8 +37,11 @@ STORE_FAILURE_SECONDS_MAX: Final = 10.0
 class Announcements:
     """What a replica of partition 0 has been told."""
 
-    def __init__(self, node: str, now: Callable[[], float] = monotonic) -> None:
+    def __init__(
+        self, node: str, now: Callable[[], float] = monotonic, missing_builders: Callable[[], list[str]] = list
+    ) -> None:
         self._node, self._now = node, now
+        self._missing_builders = missing_builders
         self._stopped_at: dict[str, float] = {}
         self._pulse_at: float | None = None
         self._callers: list[CertificateUse] = []
@@ -67,6 +70,7 @@ class Announcements:
         self._stopped_at = {node: at for node, at in self._stopped_at.items() if now - at < RESTART_SECONDS_MAX}
         is_silent = self._pulse_at is not None and now - self._pulse_at > PULSE_SILENT_SECONDS_MAX
         presence = Presence(restarting=sorted(self._stopped_at), gateway_is_silent=is_silent, callers=self._callers)
+        presence.missing_builders.extend(self._missing_builders())
         if self._object_store.ListFields() and now - self._object_store_at < STORE_FAILURE_SECONDS_MAX:
             presence.object_store.CopyFrom(self._object_store)
         return ok(presence.SerializeToString())

@@ -42,6 +42,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_thin_links(survey),
         *_object_stores(survey),
         *_webhook_secrets(survey),
+        *_missing_validators(survey),
         *_clocks(survey),
         *_time_offsets(survey),
         *_admins(survey),
@@ -161,6 +162,11 @@ def _object_stores(survey: Survey) -> Iterator[Problem]:
                 "not answer; the node's log has the cause",
                 node,
             )
+
+
+def _missing_validators(survey: Survey) -> Iterator[Problem]:
+    if tasks := sorted({task for facts in survey.facts.values() for task in facts.presence.missing_builders}):
+        yield kinds.VALIDATOR_MISSING(f"values are not accepted, because no worker serves {', '.join(tasks[:5])}")
 
 
 def _webhook_secrets(survey: Survey) -> Iterator[Problem]:

@@ -8,14 +8,17 @@ from typing import Any
 import msgspec
 
 from konik.api.programs.exchanges import Key
-from konik.api.programs.notes import BLANK, INPUT_VALIDATIONS, NOTES, OUTPUT, VALIDATIONS, Note, Notes
+from konik.api.programs.notes import BLANK, INPUT_VALIDATIONS, NOTES, OUTPUT, VALIDATIONS, VARIABLE, Note, Notes
+from konik.sdk.compiler.constructs.steps.tasks import validation_task
 from konik.sdk.compiler.translation.module import Module
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.errors import TaskSignatureError, WorkflowError
-from konik.sdk.language.validation import Arrival, AutomaticValidation
-from konik.sdk.registration import declared_tasks
+from konik.sdk.language.tasks import Task
+from konik.sdk.language.validation import Arrival, AutomaticValidation, Validation
+from konik.sdk.registration import class_checks, declared_tasks
 from konik.sdk.registration.tasks import is_stub
-from konik.sdk.values import schema
+from konik.sdk.values import askings, rules, schema
+from konik.sdk.values.codec.shape import type_name
 from konik.sdk.values.notes import NoteReader, has_checks, without_blanks
 from konik.sdk.values.records import UnreadableAnnotation, is_record
 
@@ -29,6 +32,32 @@ def with_notes(workflow: str, text: str, exchanged: Mapping[Key, Any], to: Trans
     if len(extended) > _CHARACTERS_MAX:
         raise WorkflowError(f"{workflow} is too large to store the constraints of its types. Split the workflow")
     return extended
+
+
+def _add_class_checks(notes: Notes, exchanged: Mapping[Key, Any], to: Translator) -> None:
+    """A value that has no validation step gets a task too, which only answers the nodes' questions."""
+    class_id = to.module.class_ids.__getitem__
+    for task in list(to.definitions.tasks.values()):
+        if not is_stub(task) and not isinstance(task, Validation):
+            class_checks.add(notes, (OUTPUT, task.name), task, None, class_id)
+    for (kind, name), annotation in exchanged.items():
+        if kind in (Arrival.INPUT, Arrival.EVENT, Arrival.FORM) and askings.asking_of(annotation):
+            class_checks.add(notes, (kind, name), validation_task(annotation, Arrival(kind), name, to), 0, class_id)
+    for variable in (variable for main in to.threads[:1] for variable in main.variables):
+        if (builder := _builder_of(variable.type, to)) is not None:
+            class_checks.add(notes, (VARIABLE, variable.name), *builder, class_id)
+
+
+def _builder_of(annotation: Any, to: Translator) -> tuple[Task[Any], int | None] | None:
+    """Returns a task that has a variable's type in its signature, and the position. It adds one only for validators."""
+    if annotation is None or not askings.asking_of(annotation):
+        return None
+    served = [task for task in to.definitions.tasks.values() if not is_stub(task)]
+    if (found := next((task for task in served if task.returns == annotation), None)) is not None:
+        return found, None
+    if not rules.needing_python(annotation):
+        return None
+    return validation_task(annotation, Arrival.VARIABLE, type_name(annotation), to), None
 
 
 def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
@@ -55,5 +84,6 @@ def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
         with suppress(KeyError, TaskSignatureError, UnreadableAnnotation):
             result = schema.describe(task.returns, module.class_ids.__getitem__)
         notes.declarations[task.name] = declared_tasks.described(task, result, reader)
+    _add_class_checks(notes, exchanged, to)
     notes.records = without_blanks({id: reader.records.get(each, BLANK) for each, id in contents.class_ids.items()})
     return notes

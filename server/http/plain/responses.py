@@ -11,7 +11,7 @@ from konik.api.programs.http_routes import JSON, PROBLEM_JSON
 from konik.server.http.calls import HEADERS, HTTP_STATUS, CallRefused
 from konik.server.responses import STATUS_CODES
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.rejection import Code, RefusalTag, fields_of
+from konik.statemachine.rejection import Code, RefusalTag, fields_of, remark_on
 
 
 def _status_of(result: Result) -> HTTPStatus:
@@ -56,7 +56,7 @@ class Problem(Exception):
             "code": result.code.name.lower(),
         }
         if fields := fields_of(result.code, result.body):
-            content["errors"] = [{"pointer": path, "detail": f"expected {what}"} for path, what in fields.items()]
+            content["errors"] = [{"pointer": path, "detail": remark_on(what)} for path, what in fields.items()]
         if self.is_transient:
             headers["retry-after"] = str(math.ceil(result.retry_ms / 1000) or 1)
         if result.code is Code.UNAUTHENTICATED:

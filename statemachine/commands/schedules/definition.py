@@ -15,7 +15,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules import firings, inputs, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
-from konik.statemachine.commands.wf_runs import check_headers, plan_to_start
+from konik.statemachine.commands.wf_runs import building_of_inputs, check_headers, plan_to_start
 from konik.statemachine.context import Context
 from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.queries.schedules import masked_inputs, readable_of, shown, state_of
@@ -54,6 +54,7 @@ def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozens
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None
     revision = request.revision if major is not None and request.HasField("revision") else None
     definition = _definition(context, request, major, revision)
+    _build_inputs(context, definition)
     key = scheduled_wf_run_key(context.tenant, definition.id)
     before = context.load(SCHEDULED_WF_RUNS, key)
     if before is not None:
@@ -100,6 +101,17 @@ def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozens
         firings.advance(schedule)
         schedule.save()
     return shown(context, answer)
+
+
+def _build_inputs(context: Context, definition: ScheduledWfRun) -> None:
+    """The schedule keeps what the classes have built, so that no run needs a verdict. Raises like `Building.built`."""
+    if not (plan := context.existing_plan(definition.wf_spec_id)).programs.class_checks:
+        return
+    building = building_of_inputs(context, plan, ("schedules", definition.id.id))
+    built = building.built(plan, "input", deepcopy(definition).variables)
+    building.finish()
+    for name, value in built.items():
+        definition.variables[name].CopyFrom(value)
 
 
 def _shows_more(context: Context, definition: ScheduledWfRun, before: ScheduledWfRun, hidden: Set[str]) -> bool:

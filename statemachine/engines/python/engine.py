@@ -177,6 +177,10 @@ class PythonEngine(Engine):
         return {} if at is None else answers.wrong_parts(at, form, sent, is_strict)
 
     @override
+    def joined_answer(self, context: Context, results: Mapping[str, VariableValue]) -> VariableValue | None:
+        return answers.as_sent(context, results)
+
+    @override
     def check_event(
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:

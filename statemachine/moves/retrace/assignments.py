@@ -13,7 +13,7 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import DeclaredTask
+from konik.api.programs.notes import VARIABLE, DeclaredTask
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.repairs.recomputation import Recomputation
@@ -28,7 +28,8 @@ from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.rejection import failed_precondition, invalid, wrong_fields
-from konik.statemachine.runs import kept_secrets, repairs
+from konik.statemachine.runs import class_verdicts, kept_secrets, repairs
+from konik.statemachine.runs.class_verdicts import Building
 from konik.statemachine.runs.indexed_inputs import readable_of
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
@@ -64,7 +65,10 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
                 f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
             )
     values = {name: _with_secrets(run, name, values[name]) for name in names}
+    building = Building(run.context, class_verdicts.owner_of(run.wf_run.id), "a value does not fit its variable")
+    values = building.built(run.plan, VARIABLE, values)
     _require_fit(run, values)
+    building.finish()
     is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
     during_failure = is_faithful and bool(run.wf_run.threads_held or run.wf_run.status in FAILED)
     outcomes.keep_intact_inputs(run)

@@ -222,7 +222,7 @@ class Screens:
         records = [member for member in of.members if isinstance(member, RecordType) and not member.format.is_root]
         if len(records) < len(of.members):
             return _never
-        tags = [_tags_of(record, meter) for record in records]
+        tags = [tags_of(record, meter) for record in records]
         cost = _CONTAINER_COST + sum(1 + len(choices) for known in tags for choices in known.values()) + len(tags)
 
         def screen(document: Document, meter: Meter) -> bool:
@@ -241,7 +241,7 @@ class Screens:
         return screen
 
 
-def _tags_of(record: RecordType, meter: Meter) -> dict[str, list[Document]]:
+def tags_of(record: RecordType, meter: Meter) -> dict[str, list[Document]]:
     """Returns the only documents that the record's tag and its Literals of strings can have, by key."""
     meter.spend(len(record.format.fields))
     found: dict[str, list[Document]] = {key: [tag] for key, tag in record.format.tag.items()}

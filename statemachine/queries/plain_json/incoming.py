@@ -8,10 +8,12 @@ from decimal import Decimal
 from itertools import islice, takewhile
 from typing import Final, Self
 
+import msgspec
+
 from konik.api.pb.enums_pb2 import BOOL, BYTES, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR, TIMESTAMP, WF_RUN_ID
 from konik.api.pb.values_pb2 import InlineMapDef, TypeDefinition, VariableValue
-from konik.api.programs.exchanges import UNKNOWN
-from konik.api.programs.notes import BLANK, Note
+from konik.api.programs.exchanges import UNKNOWN, Key
+from konik.api.programs.notes import BLANK, PLAIN, UNBUILT, Asking, Note
 from konik.api.programs.spellings import folded
 from konik.api.programs.tree import Json
 from konik.statemachine import limits, version
@@ -27,6 +29,8 @@ from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import Rejection, invalid, wrong_fields
+from konik.statemachine.runs import class_verdicts
+from konik.statemachine.runs.class_verdicts import Receiver
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.values import struct_defs, types, work
 from konik.statemachine.values.errors import InvalidValue
@@ -69,6 +73,7 @@ class _Fraction(float):
 
 _DECODER: Final = json.JSONDecoder(parse_float=with_yield_points(_Fraction))
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
+_EXACT_ENCODER: Final = msgspec.json.Encoder(enc_hook=lambda fraction: msgspec.Raw(fraction.text))
 
 
 def parse(meter: WorkMeter, text: str) -> Json:
@@ -124,6 +129,18 @@ def unchecked(document: Json, declared: TypeDefinition, bytes_max: int) -> Varia
     return value if fits and value.ByteSize() <= bytes_max else None
 
 
+def unbuilt(document: Json) -> VariableValue:
+    """Returns the document as JSON text for a worker. Its numbers keep their digits."""
+    text = _EXACT_ENCODER.encode(document).decode()
+    return VariableValue(**{"json_arr" if type(document) is list else "json_obj": text}, claim=UNBUILT)
+
+
+def as_certain(value: VariableValue) -> VariableValue:
+    """Spares the command a second search for doubts."""
+    value.claim = PLAIN
+    return value
+
+
 class Conversion:
     """Converts the values of one request for the version that will read them, and collects the wrong parts."""
 
@@ -151,12 +168,33 @@ class Conversion:
         return {x: None for x, each in typed.items() if Place.of_value(self._context, self._plan, each).allows_none}
 
     def value(
-        self, document: Json, declared: TypeDefinition, described: Json, path: str, note: Note = BLANK
+        self,
+        document: Json,
+        declared: TypeDefinition,
+        described: Json,
+        path: str,
+        note: Note = BLANK,
+        key: Key | None = None,
     ) -> VariableValue:
-        """Converts and checks a value. `described` is its Python type, or UNKNOWN."""
+        """Converts and checks a value. `described` is its Python type, or UNKNOWN.
+
+        `key` names the value in the receiver's notes. If its class has to judge it, the result is `unbuilt`.
+        """
+        to = None if document is None else self.receiver(key)
+        if to is not None and self.leaves_to_class(to, document):
+            return unbuilt(document)
         value = self.converted(document, declared, described, path)
         self.check(value, described, path, note)
-        return value
+        if to is None:
+            return value
+        return unbuilt(document) if to.check.asking is not Asking.IN_DOUBT else as_certain(value)
+
+    def receiver(self, key: Key | None) -> Receiver | None:
+        return None if key is None or self._plan is None else class_verdicts.receiver(self._context, self._plan, key)
+
+    def leaves_to_class(self, to: Receiver, document: Json) -> bool:
+        """Returns whether the cluster's own verdict on the document would say nothing."""
+        return class_verdicts.is_unknown_to_cluster(self._context, to, lambda _: document, self._bytes_max)
 
     def converted(self, document: Json, declared: TypeDefinition, described: Json, path: str) -> VariableValue:
         """Like `value`, for a command that makes the strict check itself."""

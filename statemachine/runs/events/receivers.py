@@ -4,18 +4,23 @@ An event for a key, or for a run that has not started, has no receiver yet. Its 
 workflows that read it, and the content must fit the latest version of one of them.
 """
 
+from collections.abc import Iterator, Sequence
+
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId, WfRunId
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.verdicts_pb2 import ValueVerdict
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.event_keys import normalised
+from konik.api.programs.notes import BUILT, VALIDATED
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_plan
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import failed_precondition, invalid, wrong_fields
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import class_verdicts, wf_runs
+from konik.statemachine.runs.class_verdicts import Building
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -24,6 +29,8 @@ from konik.statemachine.storage.tables import (
     external_event_def_key,
     switch_rule_key,
 )
+from konik.statemachine.values.errors import InvalidValue
+from konik.statemachine.values.ingest import ingest
 
 
 def waits_for(plan: Plan, name: str) -> bool:
@@ -119,15 +126,60 @@ def require_fit(
     to: WfRunId | None = None,
 ) -> None:
     """Raises INVALID_ARGUMENT with the wrong fields. `sent` is the content as it was before `ingest`."""
+    name = event_def.id.name
+    first: dict[str, str] = {}
+    for plan in _readers(context, event_def, to):
+        if not (wrong := engine_of(plan).check_event(context, plan, name, content, sent)):
+            return
+        first = first or wrong
+    if first:
+        raise wrong_fields(_misfit(name), first)
+
+
+def _misfit(name: str) -> str:
+    return f"the content does not fit the event {name}"
+
+
+def _readers(context: Context, event_def: ExternalEventDef, to: WfRunId | None) -> Iterator[Plan]:
+    """Yields the strict versions that may read the event's content."""
     if not event_def.strict_readers:
         return
-    name, run = event_def.id.name, None if to is None else wf_runs.find(context, to)
-    plans = (latest_plan(context, each) for each in event_def.strict_readers) if run is None else [run.plan]
-    first: dict[str, str] = {}
-    for plan in plans:
-        if plan is not None and plan.is_strict_in(context.txn) and name in plan.programs.event_types:
-            if not (wrong := engine_of(plan).check_event(context, plan, name, content, sent)):
-                return
-            first = first or wrong
-    if first:
-        raise wrong_fields(f"the content does not fit the event {name}", first)
+    run = None if to is None else wf_runs.find(context, to)
+    for plan in (latest_plan(context, name) for name in event_def.strict_readers) if run is None else [run.plan]:
+        if plan is not None and plan.is_strict_in(context.txn) and event_def.id.name in plan.programs.event_types:
+            yield plan
+
+
+def built_content(
+    context: Context,
+    event_def: ExternalEventDef,
+    sent: VariableValue,
+    to: WfRunId | str,
+    verdicts: Sequence[ValueVerdict] | None = None,
+) -> tuple[VariableValue, Building]:
+    """Returns the content as a reader's class has built it, or else as it was sent. Raises like `Building.built`.
+
+    `to` is the event's run, or its key.
+    """
+    name = event_def.id.name
+    run_id = None if isinstance(to, str) else to
+    owner = ("events", name, to) if isinstance(to, str) else ("runs", keys.wf_run_text(to))
+    building = Building(context, owner, _misfit(name), verdicts)
+    if sent.claim in (VALIDATED, BUILT) or not version.ASKED_CLASSES.is_active(context.txn):
+        return sent, building
+    readers = _readers(context, event_def, run_id)
+    plans = {plan: class_verdicts.receiver(context, plan, ("event", name)) for plan in readers}
+    checking = [receiver for receiver in plans.values() if receiver is not None]
+
+    def fits(plan: Plan) -> bool:
+        try:
+            content = ingest(sent, None, "content", context)
+        except InvalidValue:
+            return False
+        return not engine_of(plan).check_event(context, plan, name, content, sent)
+
+    if not checking or any(fits(plan) for plan, receiver in plans.items() if receiver is None):
+        return class_verdicts.without_claim(sent) if sent.claim else sent, building
+    if run_id is not None and (run := wf_runs.find(context, run_id)) is not None:
+        building.owner = class_verdicts.owner_of(run.wf_run.id)
+    return building.built_for_any(checking, sent, lambda: any(map(fits, plans))), building

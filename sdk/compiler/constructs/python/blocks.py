@@ -148,9 +148,10 @@ def _interrupt(
     with concurrency.new_thread(to, handler=f"interrupt-{event.name}") as thread:
         thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
+        is_valid = None
         for content in map(scope.variable, parameters):
             names.declare(content, event.content, to)
-            sent = arrivals.checked_event(tasks.output(event.content, node, to), event.content, event.name, node, to)
+            sent, is_valid = arrivals.checked_event(tasks.output(event.content, node, to), event, node, to)
             to.assign(content, to.code(sent, node))
         if reply is not NoneType:
             to.check_round_trip(reply, event_node)
@@ -162,7 +163,7 @@ def _interrupt(
         with to.within(scope=scope, block=body.body, calls=calls, can_return=True, is_conditional=False):
             to.statements(body_of(node))
             to.emit(*([tree.Assign(result, None)] if result else []))
-        to.emit(body)
+        to.emit(body if is_valid is None else ir.If(is_valid, [body], []))
     for access in sharing.accesses_since(start, thread, to):
         if access.is_change:
             (thread.mutated if access.is_mutation else thread.assigned).add(access.variable)

@@ -1,6 +1,7 @@
 """Checks what a run gets from outside the workflow: its inputs and events. `forms.py` does so for answers.
 
-The cluster checks types and bounds. A rule that needs Python gets a step, unless the SDK has applied it already.
+A value usually arrives as its class has built it, in a worker that a node has asked or in a sender that may deploy. A
+step validates the others: those of any other SDK sender, of another run, and those stored before the class had code.
 
     def leave(period: Period):      if not konik.is_validated("period"):
                                         period = validate(period)
@@ -16,8 +17,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.types import Annotation
-from konik.sdk.language.primitives import Event
+from konik.sdk.language.primitives import Event, Request
 from konik.sdk.language.validation import Arrival
 from konik.sdk.values import rules
 
@@ -38,17 +38,34 @@ def check_input(variable: ir.Variable, node: ast.AST, to: Translator) -> None:
         to.require_thread().has_steps = False  # The engine starts no interrupt handler during this step.
 
 
-def checked_event(content: Operand, annotation: Annotation, event: str, node: ast.AST, to: Translator) -> Operand:
-    """For a handler. `content` is the output of the step that was just emitted."""
-    if not rules.needing_python(annotation):
-        return content
-    held = to.temporary(annotation)
+def checked_event(
+    content: Operand, event: Event[Any], node: ast.AST, to: Translator
+) -> tuple[Operand, ir.Variable | None]:
+    """For a handler. `content` is the output of the step that was just emitted.
+
+    Also returns the variable that says whether the handler is to run, if its class can refuse an interrupt. The refusal
+    of a request is raised instead, and becomes its reply.
+    """
+    if not rules.needing_python(event.content):
+        return content, None
+    held = to.temporary(event.content)
     to.assign(held, to.code(content, node))
     with to.collecting(is_conditional=True) as block:
-        value = tasks.validated(Computed(held, annotation), annotation, Arrival.EVENT, event, node, to)
+        value = tasks.validated(Computed(held, event.content), event.content, Arrival.EVENT, event.name, node, to)
         to.assign(held, to.code(value, node))
-    to.emit(ir.If(is_output_validated(), [], block))
-    return Computed(held, annotation)
+    if isinstance(event, Request):
+        to.emit(ir.If(is_output_validated(), [], block))
+        return Computed(held, event.content), None
+    is_valid = to.temporary(bool)
+    to.assign(is_valid, is_output_validated())
+    attempt = ir.Try([*block, tree.Assign(is_valid, True)], [_dropping(event, node, to)])
+    to.emit(ir.If(is_valid, [], [attempt]))
+    return Computed(held, event.content), is_valid
+
+
+def _dropping(event: Event[Any], node: ast.AST, to: Translator) -> ir.Handler:
+    note = tree.WriteLog(logging.WARNING, f"An event {event.name} was dropped, because its class has refused it")
+    return ir.Handler([to.exception_name(ValueError, node)], None, [note])
 
 
 def first_valid(take: Callable[[], Operand], event: Event[Any], node: ast.AST, to: Translator) -> Operand:
@@ -69,8 +86,7 @@ def first_valid(take: Callable[[], Operand], event: Event[Any], node: ast.AST, t
             built = tasks.validated(Computed(held, event.content), event.content, Arrival.EVENT, event.name, node, to)
             to.assign(held, to.code(built, node))
             to.emit(tree.Break())
-        note = tree.WriteLog(logging.WARNING, f"An event {event.name} was dropped, because its class has refused it")
-        to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(ValueError, node)], None, [note])]))
+        to.emit(ir.Try(attempt, [_dropping(event, node, to)]))
         take_next()
     to.emit(ir.While(tree.Compare("is", is_valid, False), body))
     return Computed(held, event.content)

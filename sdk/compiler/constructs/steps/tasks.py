@@ -279,7 +279,7 @@ def validated(value: Operand, annotation: Any, arrival: Arrival, name: str, node
     if not rules.needing_python(annotation):
         return value
     code = to.code(to.save(value), node)
-    task = _validation_task(annotation, arrival, name, to)
+    task = validation_task(annotation, arrival, name, to)
     # An event or an answer has arrived in time, so only the workflow's own deadline may discard it.
     deadline = to.context.deadline if arrival is Arrival.RESULT else to.context.deadline and to.threads[0].deadline
     with to.within(deadline=deadline):
@@ -288,13 +288,13 @@ def validated(value: Operand, annotation: Any, arrival: Arrival, name: str, node
     return output(annotation, node, to, [marked(code, annotation)])
 
 
-def _validation_task(annotation: Any, arrival: Arrival, name: str, to: Translator) -> AutomaticValidation:
+def validation_task(annotation: Any, arrival: Arrival, name: str, to: Translator) -> AutomaticValidation:
     """Its name has the workflow's, because another workflow can have another class of the same name."""
     task = automatic_task(annotation, to.name, arrival, name)
     known = to.definitions.tasks.setdefault(task.name, task)
     if isinstance(known, AutomaticValidation) and known.annotation == annotation:
         return known
-    return _validation_task(annotation, arrival, f"{name}-again", to)
+    return validation_task(annotation, arrival, f"{name}-again", to)
 
 
 def task_step(call: TaskCall, node: ast.AST, to: Translator) -> Operand:

@@ -9,8 +9,9 @@ from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
-from konik.api.programs.notes import VALIDATED
+from konik.api.programs.notes import BUILT, PLAIN, UNBUILT, VALIDATED
 from konik.statemachine import limits, version
+from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.steps import answer_parts
 from konik.statemachine.programs.codec import times
@@ -44,7 +45,7 @@ def wrong_parts(at: At, form: UserTaskRun, sent: Mapping[str, VariableValue], is
             wrong[pointer("", name)] = "no such field"
         elif name in sent and not is_null(sent[name]) and kind(sent[name]) != types[name]:
             wrong[pointer("", name)] = f"a value of the type {VariableType.Name(types[name])}"
-        elif (value := _well_formed(at, sent[name] if name in sent else form.results[name])) is None:
+        elif (value := _well_formed(context, sent[name] if name in sent else form.results[name])) is None:
             wrong[pointer("", name)] = "a well-formed value"
         else:
             results[name] = value
@@ -61,6 +62,27 @@ def wrong_parts(at: At, form: UserTaskRun, sent: Mapping[str, VariableValue], is
     return dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
 
 
+def as_sent(context: Context, results: Mapping[str, VariableValue]) -> VariableValue | None:
+    """Implements `Engine.joined_answer`."""
+    texts = {name: value.json_obj or value.json_arr for name, value in results.items() if value.claim == UNBUILT}
+    values = {name: _well_formed(context, results[name]) for name in sorted(results) if name not in texts}
+    formed = {name: value for name, value in values.items() if value is not None}
+    if len(formed) < len(values):
+        return None
+    try:
+        joined = _joined(formed, is_exact=True)
+    except EvaluationError:
+        return None
+    if texts:
+        members = [f"{json_text.write(name)}:{text}" for name, text in sorted(texts.items())]
+        members += [joined.json_obj[1:-1]] if formed else []
+        return VariableValue(json_obj=f"{{{','.join(members)}}}", claim=UNBUILT)
+    claims = {value.claim for value in formed.values()}
+    if not joined.claim and (claim := next((known for known in (BUILT, PLAIN) if known in claims), None)):
+        joined.claim = claim
+    return joined
+
+
 def _is_usual(at: At, fields: Iterable[str], results: Mapping[str, VariableValue]) -> bool:
     """Recognises an answer that fits by its pattern, as a start does. A pattern has the fields in their order."""
     if not version.RECOGNISED_ANSWERS.is_active(at.run.context.txn) or any(x.tags for x in results.values()):
@@ -72,10 +94,10 @@ def _is_usual(at: At, fields: Iterable[str], results: Mapping[str, VariableValue
     return not declared.needs_check(VariableValue(json_obj=json_text.write_tree(ordered)))
 
 
-def _well_formed(at: At, sent: VariableValue) -> VariableValue | None:
+def _well_formed(context: Context, sent: VariableValue) -> VariableValue | None:
     try:
-        value = ingest(sent, None, "the field", at.run.context)
-        at.run.context.spend(work.of_walking(value))
+        value = ingest(sent, None, "the field", context)
+        context.spend(work.of_walking(value))
         _joined({"": value}, is_exact=True)
     except InvalidValue, EvaluationError:
         return None

@@ -1,0 +1,105 @@
+"""Answers a node's question about a value from outside, with the class in a task's signature."""
+
+from collections.abc import Callable
+from itertools import islice
+from typing import Any, Final
+
+lazy import msgspec
+
+from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.verdicts_pb2 import ValueQuestion, ValueVerdict
+from konik.api.programs.notes import BUILT, PLAIN, UNBUILT
+from konik.objectstore.names import Owner
+from konik.sdk.errors import ValueAccessError, ValueConversionError
+from konik.sdk.language.forms import form_fields
+from konik.sdk.language.tasks import Task
+from konik.sdk.language.validation import reason_for
+from konik.sdk.values import rules, transfers
+from konik.sdk.values.building import WrongFields, built
+from konik.sdk.values.conversion import as_plain, revalidated, to_value
+from konik.sdk.values.records import record_of
+
+_WRONG_PARTS_MAX: Final = 50
+_CHARACTERS_MAX: Final = 500
+"""Of a wrong part's path and of its reason."""
+
+
+def verdict_on(question: ValueQuestion, task: Task[Any], tenant: str) -> ValueVerdict:
+    """`task` is that of the question's first builder. It runs the user's code, and may transfer objects."""
+    verdict = ValueVerdict(id=question.id, task=task.name)
+    annotation = _annotation(task, question.builders[0])
+    arrived = ScheduledTask(variables=[{"value": question.value}])
+    try:
+        with transfers.in_task(arrived), transfers.owned_by(_owner(question, tenant)):
+            value = _built(question, annotation)
+            if question.is_answer:
+                for key, result in form_fields(value).items():
+                    verdict.fields[key].CopyFrom(result)
+            else:
+                verdict.value.CopyFrom(to_value(value, annotation))
+    except ValueAccessError as error:
+        verdict.problem = str(error)[:_CHARACTERS_MAX]
+    except WrongFields as error:
+        for path, reason in islice(error.fields.items(), _WRONG_PARTS_MAX):
+            verdict.wrong.add(path=path[:_CHARACTERS_MAX], reason=reason[:_CHARACTERS_MAX] or "its class refuses it")
+    except ValueConversionError as error:
+        verdict.wrong.add(reason=reason_for(error, annotation)[:_CHARACTERS_MAX])
+    return verdict
+
+
+def _annotation(task: Task[Any], builder: ValueQuestion.Builder) -> Any:
+    if not builder.HasField("parameter"):
+        return task.returns
+    return [parameter for parameter in task.parameters if not parameter.is_context][builder.parameter].annotation
+
+
+def _owner(question: ValueQuestion, tenant: str) -> Callable[[], Owner]:
+    def owner() -> Owner:
+        if not question.owner:
+            raise ValueConversionError("the value has a Stored part, so its run needs an id")
+        return Owner(tenant, question.owner[0], tuple(question.owner[1:]))
+
+    return owner
+
+
+def _built(question: ValueQuestion, annotation: Any) -> object:
+    sent = question.value
+    if sent.claim != UNBUILT and (sent.claim in (BUILT, PLAIN) or sent.tags or sent.unset):
+        return _written_by_sdk(question, annotation)
+    return built(_as_json(question, annotation), annotation)
+
+
+def _written_by_sdk(question: ValueQuestion, annotation: Any) -> object:
+    """Only Konik's own format has tags, which the class's library cannot read."""
+    try:
+        value = revalidated(question.value, annotation)
+        rules.require(value, annotation)
+    except ValueAccessError:
+        raise
+    except ValueConversionError:
+        built(_as_json(question, annotation), annotation)  # Its refusal names the wrong fields.
+        raise
+    return value
+
+
+def _as_json(question: ValueQuestion, annotation: Any) -> str:
+    sent: VariableValue = question.value
+    text = sent.json_obj or sent.json_arr or msgspec.json.encode(as_plain(sent), enc_hook=str).decode()
+    return _with_aliases(text, annotation) if question.is_answer and sent.claim != UNBUILT else text
+
+
+def _with_aliases(text: str, form: type) -> str:
+    """Moves the fields of a form from their own keys to those at which its class looks for them."""
+    members: dict[Any, Any] = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
+    for field in record_of(form).fields.values():
+        if field.aliases and field.written in members:
+            *outer, last = field.aliases[0]
+            member = members.pop(field.written)
+            container = members
+            for step in outer:
+                if isinstance(inner := container.setdefault(step, {}), msgspec.Raw):
+                    container[step] = msgspec.json.decode(inner)
+                container = container[step]
+            container[last] = member
+    return msgspec.json.encode(members).decode()
