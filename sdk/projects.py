@@ -5,13 +5,11 @@ correct code refused.
 """
 
 import re
+import site
 from functools import cache
 from pathlib import Path
-from typing import Final
 lazy import tomllib
 lazy from importlib import metadata
-
-_INSTALLATIONS: Final = ("site-packages", "dist-packages")
 
 
 @cache
@@ -25,9 +23,10 @@ def project_of(file: Path) -> str:
 
 
 def _written_name(file: Path) -> str:
+    installations = {Path(folder).resolve() for folder in site.getsitepackages()}
     for folder in file.parents:
         # An installed library is not part of the project whose folder holds the environment.
-        if (installed := _distribution_of(file, folder)) or folder.name in _INSTALLATIONS:
+        if (installed := _distribution_of(file, folder)) or folder in installations:
             return installed
         if (folder / "pyproject.toml").is_file():
             return _declared_name(folder / "pyproject.toml")

@@ -1,5 +1,7 @@
 """A file has the same project however it is installed, and none if that is in doubt."""
 
+import site
+
 import pytest
 
 from konik.sdk.projects import project_of
@@ -46,7 +48,8 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize(("project", "file", "others"), LAYOUTS.values(), ids=LAYOUTS)
-def test_the_project_of_a_file(tmp_path, project, file, others):
+def test_the_project_of_a_file(tmp_path, monkeypatch, project, file, others):
+    monkeypatch.setattr(site, "getsitepackages", lambda: [str(tmp_path / SITE)])
     for name, text in (others | {file: ""}).items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text, encoding="utf-8")
