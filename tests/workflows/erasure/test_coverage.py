@@ -11,7 +11,7 @@ from konik.statemachine.storage import keys
 TABLES = {
     "erased with the run's objects": "WF_RUN INDEX INCIDENT",
     "told by a message": "CORRELATED_EVENT EVENT_QUEUE KEY_GUARD CORRELATION_WAITER LIMIT_KEY PERMIT BULK_JOB",
-    "kept for the time that the guide states": "FEED CLIENT_RESULT DELIVERY",
+    "kept for the time that the guide states": "FEED CLIENT_RESULT DELIVERY UNBUILT_EVENT",
     "emptied as soon as their work is done": """
         DEFERRED OUTBOX BACKLOG SESSION_RESULT TASK_QUEUE ASSIGNED BULK_REPAIR BULK_SELECTION LIMIT_BACKLOG
         COMPUTATION
