@@ -125,6 +125,25 @@ def pay_out() -> list[str]:
     return reveal([payout.iban, payout.pin, payout.tan])
 
 
+@dataclass
+class Transfer:
+    payee: str
+    euros: int
+    iban: Masked[str]
+
+
+@dataclass
+class Transfers:
+    transfers: list[Transfer]
+
+
+@workflow
+def check_transfers() -> list[str]:
+    proposal = reveal(Transfers([Transfer("Ada", 90, "DE01"), Transfer("Bob", 5, "DE02")]))
+    checked = ask(Transfers, user="ada", initial=proposal)
+    return reveal([f"{transfer.euros} {transfer.iban}" for transfer in checked.transfers])
+
+
 class Signup(BaseModel):
     name: str
     password: SecretStr
@@ -145,7 +164,7 @@ def sign_up() -> str:
 @pytest.fixture(scope="module")
 def client(port):
     with SyncClient(f"127.0.0.1:{port}") as client:
-        for each in (agree, expense, hurry, replace_card, pay_out, sign_up):
+        for each in (agree, expense, hurry, replace_card, pay_out, check_transfers, sign_up):
             client.deploy(each)
         yield client
 
@@ -239,6 +258,15 @@ def test_a_secret_of_a_proposal_or_a_draft_is_kept_until_it_is_replaced(page, cl
 
     assert run.result(30) == ["DE00", "2", "7"]
     expect(page.locator(".comparison")).not_to_contain_text("changed")
+
+
+def test_a_table_with_a_masked_column_shows_its_other_columns(page, client):
+    run = opened(page, client, check_transfers)
+    amount = page.get_by_label("Euros").first
+    expect(amount).to_have_value("90")
+    amount.fill("80")
+    button(page, "Answer").click()
+    assert run.result(30) == ["80 DE01", "5 DE02"]
 
 
 def test_an_answer_that_a_validator_refuses_leads_to_the_new_form(page, client, port):
