@@ -222,7 +222,7 @@ def test_nobody_reads_a_proposed_secret_and_its_mask_keeps_it(is_saved):
 
     kit = Cluster(corrected)
     run, (form,) = kit.start(corrected, Login("b", "secret"), "4711"), kit.forms()
-    hidden = {"login": "*****", "pin": "*****", "tan": ""}
+    hidden = {"login": {"bank": "b", "password": "*****"}, "pin": "*****", "tan": ""}
     with kit.called_by("ada"):
         assert kit.form(form.id).initial == kit.form(form.id).values == hidden
         if is_saved:
