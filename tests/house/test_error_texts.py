@@ -22,6 +22,7 @@ ALLOWED = {
     "stand_ins._blank",
     "buckets.upload",
     "stores._translating_errors",
+    "constraints.refusal_of",
     # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
     "statuses.from_status",
     # LittleHorse fixes this text. Advice is merely added to it.
