@@ -17,7 +17,7 @@ def project_of(file: Path) -> str:
     """Returns the project's normalised name (PEP 503), or an empty string."""
     try:
         name = _written_name(file.resolve())
-    except OSError, ValueError:  # A folder or a file on the way cannot be read or parsed.
+    except OSError, ValueError, KeyError:  # A folder or a file on the way is unreadable, invalid or incomplete.
         return ""
     return re.sub(r"[-_.]+", "-", name).lower()
 
@@ -41,7 +41,7 @@ def _distribution_of(file: Path, folder: Path) -> str:
     for distribution in metadata.distributions(path=[str(folder)]):
         # `distribution.files` would look up every installed file on the disk.
         if row in f"\n{distribution.read_text('RECORD')}":
-            return distribution.metadata.get("Name", "")
+            return distribution.name
     return ""
 
 
