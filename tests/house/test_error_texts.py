@@ -23,6 +23,7 @@ ALLOWED = {
     "buckets.upload",
     "stores._translating_errors",
     "constraints.refusal_of",
+    "reasons._of_msgspec",
     # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
     "statuses.from_status",
     # LittleHorse fixes this text. Advice is merely added to it.
