@@ -105,6 +105,29 @@ def sdk_of_any_version(fingerprint_suffix=""):
 
 
 @contextmanager
+def unasked_classes():
+    """Compiles as 0.8.0 did: no node asks for a class's verdict, so only a run's steps apply the validators."""
+
+    def other(workflows, fingerprints=registration.fingerprints):
+        return {name: f"{each}-unchecked" for name, each in fingerprints(workflows).items()}
+
+    with patch.object(notes, "_add_class_checks", lambda *_: None), patch.object(registration, "fingerprints", other):
+        yield
+
+
+def cluster_of_0_8(*workflows):
+    """Returns a cluster with copies of the workflows, whose programs ask no class."""
+    with unasked_classes():
+        return Cluster(*map(_uncompiled, workflows))
+
+
+def _uncompiled(flow):
+    fresh = copy.copy(flow)
+    fresh._compiled = None
+    return fresh
+
+
+@contextmanager
 def unchecked_values(unread=()):
     """Compiles as 0.7.0 did without `strict=True`. `unread` has keys of declared results that the code ignores."""
 
@@ -117,12 +140,9 @@ def unchecked_values(unread=()):
             found.values.setdefault(UNREAD, Note()).parts[name] = Note(parts=dict.fromkeys(unread, BLANK))
         return found
 
-    def other(workflows, fingerprints=registration.fingerprints):
-        return {name: f"{each}-unchecked" for name, each in fingerprints(workflows).items()}
-
     with (
         patch.object(notes, "_notes", lax),
-        patch.object(registration, "fingerprints", other),
+        unasked_classes(),
         patch.object(rules, "needing_python", lambda annotation: ()),
         patch.object(tasks, "ambiguity", lambda annotation: None),
     ):

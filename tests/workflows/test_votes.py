@@ -23,6 +23,7 @@ from konik.sdk import (
     Answer,
     Event,
     FailedPrecondition,
+    InvalidArgument,
     NotInTime,
     PermissionDenied,
     WorkflowSyntaxError,
@@ -40,7 +41,7 @@ from konik.statemachine import version
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster, rehearse
 from tests.durations import DAY
-from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version, unasked_classes
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.board_votes import Vote, board, opened
 from tests.workflows.json_routes.harness import Gateway
@@ -280,8 +281,9 @@ def test_no_voter_reads_anothers_secret_answer_or_draft():
     assert run.result == ["ada", "bob", "carl"]
 
 
-def test_a_secret_answer_that_a_validator_refuses_stays_secret_and_does_not_count():
-    kit, _, id = opened(secret_ballot(Choice))
+def test_a_secret_answer_that_a_step_refuses_stays_secret_and_does_not_count():
+    with unasked_classes():
+        kit, _, id = opened(secret_ballot(Choice))
     seats = kit.forms()
     with_roles(kit, board="reviewer", chairs="supervisor")
     kit.answer({"number": 987654321}, "ada", id=id)
@@ -294,6 +296,16 @@ def test_a_secret_answer_that_a_validator_refuses_stays_secret_and_does_not_coun
     kit.answer(Choice(1), "ada", id=again.id)
     with login(kit, "ada", "board"):
         assert answers(kit, id, None) == {"ada": {"number": 1}}
+
+
+def test_a_secret_answer_that_its_class_refuses_takes_no_seat():
+    kit, _, id = opened(secret_ballot(Choice))
+    seats = kit.forms()
+    with pytest.raises(InvalidArgument):
+        kit.answer({"number": 987654321}, "ada", id=id)
+    assert kit.forms() == seats and kit.form(id).answered_seats == 0
+    kit.answer(Choice(1), "ada", id=id)
+    assert kit.form(id).answered_seats == 1
 
 
 def test_secret_is_a_constant():
@@ -406,7 +418,8 @@ def test_a_refused_answer_is_not_escalated_to_somebody_who_has_voted():
     def chosen() -> None:
         ask.several(Choice, group="board", count=2, escalate=[reassign(DAY, user="chair")])
 
-    kit, _, id = opened(chosen)
+    with unasked_classes():
+        kit, _, id = opened(chosen)
     kit.answer({"number": 1001}, "ada", id=id)
     kit.answer(Choice(1), "chair", id=id)
     kit.skip(2 * DAY)

@@ -24,7 +24,7 @@ from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, rehearse, replay
 from konik.testing.engine import Refused
-from tests.earlier_versions import activate
+from tests.earlier_versions import activate, unasked_classes
 from tests.workflows.guests.harness import (
     ADDRESS,
     DAY,
@@ -214,8 +214,24 @@ def test_a_deploy_needs_the_public_url_and_version_8_but_open_forms_outlast_the_
     assert Guest(PublicGateway(kit.engine), mails(kit)[1].url).answer(name="x").status == 501
 
 
-def test_an_answer_that_a_validator_refuses_goes_back_to_the_guest_who_cannot_skip_it():
+def quoted_by_0_8():
+    with unasked_classes():
+        return opened(workflow(name="quoted")(quoted.function))
+
+
+@pytest.mark.parametrize("claim", ["", VALIDATED])
+def test_a_guest_gets_the_refusal_of_a_validator_and_keeps_the_link(claim):
     kit, run, guest = opened(quoted)
+    vouched = {"results": {"cents": {"int": 150, "claim": claim}}}
+    refusal = guest.gateway.post("/guest/answer", vouched, **guest.headers)
+    assert refusal.status == 400 and "only whole euros" in str(refusal.json)
+    assert guest.answer(cents=200).status == 204 and len(mails(kit)) == 1
+    kit.skip(0 * DAY)
+    assert (run.result.value, run.result.user, run.result.caller) == (Quote(200), ADDRESS, "guest")
+
+
+def test_an_answer_that_a_step_refuses_goes_back_to_the_guest_who_cannot_skip_it():
+    kit, run, guest = quoted_by_0_8()
     vouched = {"results": {"cents": {"int": 150, "claim": VALIDATED}}}
     assert guest.gateway.post("/guest/answer", vouched, **guest.headers).status == 204
     assert guest.read().json == {"status": "VALIDATING"}
@@ -229,7 +245,7 @@ def test_an_answer_that_a_validator_refuses_goes_back_to_the_guest_who_cannot_sk
 
 
 def test_the_refused_answer_of_a_login_does_not_go_to_the_guest_of_that_name():
-    kit, _, _ = opened(quoted)
+    kit, _, _ = quoted_by_0_8()
     kit.skip(DAY)
     kit.answer({"cents": 150}, ADDRESS, id=kit.forms()[0].id)
     assert [(form.user, form.is_guest) for form in kit.forms()] == [(ADDRESS, False)] and mails(kit)[-1].url == ""

@@ -1,6 +1,5 @@
 """The step that applies validators and patterns, and the unions that a workflow cannot receive."""
 
-import json
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import Enum
@@ -39,8 +38,9 @@ from konik.sdk.client.open_forms import FormId
 from konik.sdk.values import rules
 from konik.statemachine.context import Reader
 from konik.testing import Cluster
-from tests.earlier_versions import unchecked_values
-from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, moved, start
+from konik.testing.engine import Refused
+from tests.earlier_versions import cluster_of_0_8, unchecked_values
+from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, claimed, moved, start
 from tests.workflows.secrets.reader import answers
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*have the same JSON")
@@ -62,7 +62,7 @@ def version_of(cluster, run):
     return cluster.engine.get("GetWfRun", run.id, WfRun).wf_spec_id
 
 
-def test_only_a_value_from_the_sdk_of_a_deployer_skips_the_step(caplog):
+def test_only_a_value_that_a_deployer_or_a_worker_has_built_skips_the_step(caplog):
     cluster = Cluster()
     cluster.deploy(flow := workflow(days))
     assert "days needs a Python worker, which checks Period (__post_init__)" in caplog.text
@@ -70,7 +70,7 @@ def test_only_a_value_from_the_sdk_of_a_deployer_skips_the_step(caplog):
     with patch.object(Reader, "allows", lambda *_: False):
         runs.append(cluster.start(flow, Period(1, 3)))
     cluster.skip(DAY)
-    assert [(run.result, validations(cluster, run)) for run in runs] == [(2, 0), (2, 1), (2, 1)]
+    assert [(run.result, validations(cluster, run)) for run in runs] == [(2, 0), (2, 0), (2, 1)]
 
 
 def test_the_sdk_refuses_an_instance_that_was_changed():
@@ -96,8 +96,10 @@ def test_a_rule_applies_at_any_depth(kind, wrong, right):
 
     cluster = Cluster(takes)
     assert start(cluster, takes, value=right).result == "taken"
+    with pytest.raises(Refused, match="do not fit takes: value"):
+        start(cluster, takes, value=wrong)
     with pytest.raises(RunFailed, match="ValueError"):
-        _ = start(cluster, takes, value=wrong).result
+        _ = start(cluster, takes, value=claimed(wrong)).result
 
 
 def test_the_cluster_refuses_a_broken_bound_and_the_sdk_a_missed_pattern():
@@ -147,41 +149,34 @@ def test_a_handler_starts_only_after_the_inputs_are_validated():
 
     cluster = Cluster(extends)
     cluster.sync_client().wait_for(cluster.sync_client().client.put_external_event("early", "moved", GOOD))
-    request = RunWfRequest(wf_spec_name="extends", id="early", variables={"period": {"json_obj": json.dumps(GOOD)}})
+    request = RunWfRequest(wf_spec_name="extends", id="early", variables={"period": claimed(GOOD)})
     cluster.engine.call("RunWf", request)
     cluster.skip(timedelta(seconds=1))
     cluster.skip(DAY)
     assert cluster.run(extends, "early").result == 6
 
 
-def test_a_batch_and_a_declared_result_are_validated():
+def test_a_declared_result_is_validated():
     @task
     def propose() -> Period: ...
-
-    @workflow
-    def collects() -> int:
-        return len(booked.collect("k", up_to=1))
 
     @workflow
     def proposes() -> int:
         return propose().end
 
-    cluster = Cluster(collects, proposes, retries=False)
+    cluster = Cluster(proposes, retries=False)
     cluster.replace(propose, lambda: BAD)
-    runs = cluster.start(collects), cluster.start(proposes)
-    cluster.send(Event("booked", dict), "k", BAD)
-    for run in runs:
-        with pytest.raises(RunFailed, match="it ends before it starts"):
-            _ = run.result
+    with pytest.raises(RunFailed, match="it ends before it starts"):
+        _ = cluster.start(proposes).result
 
 
-def test_a_refused_answer_returns_to_its_person_with_the_reason_and_the_values():
+def test_an_answer_that_the_step_refuses_returns_to_its_person_with_the_reason_and_the_values():
     @workflow
     def leave() -> tuple[str, int]:
         given = ask.answer(Period, group="staff", notes="Whole days.", deadline=2 * DAY)
         return given.user, given.value.end
 
-    cluster = Cluster(leave)
+    cluster = cluster_of_0_8(leave)
     run = cluster.start(leave)
     answer(cluster, BAD)
     (form,) = cluster.forms()
@@ -212,7 +207,7 @@ def test_a_masked_value_is_validated_and_its_refusal_is_not_shown():
     def logs_in(first: Login) -> str:
         return first.name + ask(Login, group="staff").name
 
-    cluster = Cluster(logs_in)
+    cluster = cluster_of_0_8(logs_in)
     run = start(cluster, logs_in, first={"name": "a", "pin": "1"})
     answer(cluster, {"name": "b", "pin": "hunter2"})
     assert [form.notes for form in cluster.forms()] == ["Your answer was not accepted. Its class refuses the value."]
@@ -269,10 +264,13 @@ def test_the_refusal_of_an_input_with_a_mask_has_a_reason_that_quotes_nothing(va
     def signs_up(signup: Signup) -> None: ...
 
     cluster = Cluster(signs_up)
-    run = start(cluster, signs_up, signup=values)
+    run = start(cluster, signs_up, signup=claimed(values))
     with pytest.raises(RunFailed, match=reason):
         _ = run.result
     assert "sesame" not in str(list(answers(cluster.engine, run.id))).lower()
+    with pytest.raises(Refused, match="do not fit signs-up: signup/") as refused:
+        start(cluster, signs_up, signup=values)
+    assert "sesame" not in str(refused.value).lower()
 
 
 def test_a_refused_answer_with_a_mask_keeps_its_values_and_shows_no_secret():
@@ -280,7 +278,7 @@ def test_a_refused_answer_with_a_mask_keeps_its_values_and_shows_no_secret():
     def signs_up() -> str:
         return ask(Signup, group="staff").name
 
-    cluster = Cluster(signs_up)
+    cluster = cluster_of_0_8(signs_up)
     run = cluster.start(signs_up)
     first = FormId.parse(cluster.forms()[0].id).task
     answer(cluster, {"name": "ada", "password": "sesame"})
@@ -300,7 +298,7 @@ def test_a_refused_vote_keeps_its_seat():
     def votes() -> list[str]:
         return [each.user for each in ask.several(Period, count=2, group="staff")]
 
-    cluster = Cluster(votes)
+    cluster = cluster_of_0_8(votes)
     run = cluster.start(votes)
     answer(cluster, BAD)
     for form in cluster.forms():
@@ -437,7 +435,7 @@ def test_a_wait_drops_a_refused_event_and_keeps_its_timeout(contents, result):
     run = cluster.start(waits)
     for content in contents:
         cluster.skip(0.9 * DAY)
-        cluster.send(Event("booked", dict), "k", content)
+        cluster.send(Event("booked", dict), "k", claimed(content))
     cluster.skip(2.2 * DAY)
     assert run.result == result
     assert str(run.logs).count("An event booked was dropped") == contents.count(BAD)
@@ -464,8 +462,10 @@ def test_pydantics_validators_apply_outside_its_models(wrong):
 
     cluster, right = Cluster(counted), {"count": 2, "pairs": {"counts": [2]}, "day": "2001-01-01"}
     assert start(cluster, counted, **right).result == 2
+    with pytest.raises(Refused, match=r"it is odd|in the past"):
+        start(cluster, counted, **right | wrong)
     with pytest.raises(RunFailed, match="its validator"):
-        _ = start(cluster, counted, **right | wrong).result
+        _ = start(cluster, counted, **right | {name: claimed(value) for name, value in wrong.items()}).result
     with pytest.raises(ValueConversionError, match="its validator"):
         cluster.start(counted, **right | wrong)
 
@@ -481,7 +481,7 @@ def test_the_step_leaves_the_unmasked_fields_of_an_input_readable():
         ask(Period, group="staff", title=account.name)
 
     cluster = Cluster(opens)
-    run = start(cluster, opens, account={"name": "ada", "token": "open-sesame"})
+    run = start(cluster, opens, account=claimed({"name": "ada", "token": "open-sesame"}))
     assert validations(cluster, run) == 1 and cluster.forms()[0].title == "ada"
     assert [each.id for each in cluster.runs(opens, where={"account.name": "ada"})] == [run.id]
     assert "open-sesame" not in str(list(answers(cluster.engine, run.id)))

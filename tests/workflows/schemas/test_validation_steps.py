@@ -9,6 +9,8 @@ import pytest
 from konik.sdk import (
     DeployError,
     Event,
+    KonikError,
+    Request,
     RunFailed,
     ask,
     first,
@@ -21,9 +23,11 @@ from konik.sdk import (
     workflow,
 )
 from konik.testing import Cluster
+from tests.earlier_versions import cluster_of_0_8
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.python import module_of
-from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, moved, start
+from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, claimed, moved, start
+from tests.workflows.secrets.reader import answers
 
 LOOSE = Event("moved", dict)
 
@@ -67,16 +71,17 @@ def by_interrupt() -> int:
 @pytest.fixture(params=[by_input, by_event, by_answer, by_interrupt])
 def waiting(request):
     body = request.param
-    cluster = Cluster(flow := flow_of(body))
+    flow = flow_of(body)
+    cluster = cluster_of_0_8(flow) if body is by_answer else Cluster(flow)  # A node asks about any newer answer.
     (step,) = (each.name for each in flow.tasks if "validate" in each.name)
     cluster.pause_queue(step)
-    run = start(cluster, flow, **({"period": GOOD} if body is by_input else {}))
+    run = start(cluster, flow, **({"period": claimed(GOOD)} if body is by_input else {}))
     if body is by_event:
-        cluster.send(LOOSE, "k", GOOD)
+        cluster.send(LOOSE, "k", claimed(GOOD))
     elif body is by_answer:
         answer(cluster, GOOD)
     elif body is by_interrupt:
-        cluster.interrupt(run, LOOSE, GOOD)
+        cluster.interrupt(run, LOOSE, claimed(GOOD))
     assert run.status not in ("COMPLETED", "ERROR")
     return cluster, run, step, body
 
@@ -116,10 +121,40 @@ def test_a_timeout_does_not_discard_an_event_that_has_arrived_in_time():
     cluster = Cluster(flow)
     cluster.pause_queue("flow-validate-event-moved")
     run = cluster.start(flow)
-    cluster.send(LOOSE, "k", GOOD)
+    cluster.send(LOOSE, "k", claimed(GOOD))
     cluster.skip(timedelta(days=2))
     cluster.resume_queue("flow-validate-event-moved")
     assert run.result == 3
+
+
+def test_a_step_drops_a_refused_interrupt_with_the_reason():
+    cluster = Cluster(flow := flow_of(by_interrupt))
+    run = cluster.start(flow)
+    cluster.interrupt(run, LOOSE, claimed(BAD))
+    assert "An event moved was dropped" in str(run.logs) and not cluster.incidents()
+    assert "it ends before it starts" in str(list(answers(cluster.engine, run.id)))
+    cluster.interrupt(run, LOOSE, claimed(GOOD))
+    assert run.result == 3 and ("release",) not in cluster.calls
+
+
+def test_the_reply_to_a_request_that_a_step_refuses_is_the_refusal():
+    extend = Request("extend", Period, int)
+
+    @workflow
+    def flow() -> int:
+        @interrupt(extend)
+        def on_extend(period: Period) -> int:
+            return period.end
+
+        return closed.wait("k")
+
+    cluster = Cluster(flow)
+    run = cluster.start(flow)
+    with pytest.raises(KonikError, match="it ends before it starts"):
+        cluster.request(run, extend, claimed(BAD))
+    assert cluster.request(run, extend, claimed(GOOD)) == 3
+    cluster.send(closed, "k", 7)
+    assert run.result == 7
 
 
 closed = Event("closed", int)
@@ -165,7 +200,7 @@ def racing(body, content):
     cluster.pause_queue(STEP)
     cluster.pause_queue("quote")
     run = cluster.start(flow_of(body))
-    cluster.send(LOOSE, "k", content)
+    cluster.send(LOOSE, "k", claimed(content))
     if body in (against_an_event, against_an_outer_race):
         cluster.send(closed, "k", 0)
     cluster.resume_queue("quote")
@@ -232,7 +267,7 @@ def test_a_migration_that_drops_the_validation_releases_the_rivals():
     cluster = Cluster(flow := module_of(RACE.replace("METHOD", "__post_init__")).flow)
     cluster.pause_queue(STEP)
     run = cluster.start(flow)
-    cluster.send(LOOSE, "k", GOOD)
+    cluster.send(LOOSE, "k", claimed(GOOD))
     cluster.send(closed, "k", 0)
     cluster.deploy(module_of(RACE.replace("METHOD", "check")).flow, migrate=True)
     assert run.result == 0
@@ -253,7 +288,7 @@ def test_a_loop_of_races_gets_every_event_in_order():
         cluster.pause_queue(step)
     run = cluster.start(flow)
     for name, content in [("booked", GOOD), ("booked", BAD), ("moved", {**GOOD, "end": 4}), ("booked", GOOD)]:
-        cluster.send(Event(name, dict), "k", content)
+        cluster.send(Event(name, dict), "k", claimed(content))
     cluster.send(closed, "k", 0)
     for step in steps:
         cluster.resume_queue(step)
@@ -265,7 +300,7 @@ def test_an_answer_in_time_beats_a_sleep():
     def flow() -> int:
         return first(lambda: ask(Period, group="staff").end, lambda: sleep(DAY) or 0)
 
-    cluster = Cluster(flow)
+    cluster = cluster_of_0_8(flow)
     cluster.pause_queue("flow-validate-form-period")
     run = cluster.start(flow)
     answer(cluster, GOOD)
@@ -274,8 +309,8 @@ def test_an_answer_in_time_beats_a_sleep():
     assert run.result == 3
 
 
-def test_the_command_fails_if_a_validator_refuses_its_answer(monkeypatch):
-    cluster = connect(monkeypatch, Cluster(flow := workflow(by_answer)))
+def test_the_command_fails_if_the_step_refuses_its_answer(monkeypatch):
+    cluster = connect(monkeypatch, cluster_of_0_8(flow := workflow(by_answer)))
     run = cluster.start(flow)
     refused = konik("answer", cluster.forms()[0].id, *(f"{name}={value}" for name, value in BAD.items()), code=1)
     (again,) = cluster.forms()
@@ -287,7 +322,7 @@ def test_the_command_fails_if_a_validator_refuses_its_answer(monkeypatch):
 def test_a_missing_worker_is_an_incident():
     cluster = Cluster(flow := workflow(by_input))
     cluster._worker.tasks.clear()
-    start(cluster, flow, period=GOOD)
+    start(cluster, flow, period=claimed(GOOD))
     cluster.skip(timedelta(hours=1))
     (incident,) = cluster.incidents()
     assert "konik worker" in str(incident) and "@task" not in str(incident)

@@ -9,6 +9,7 @@ from pydantic import BaseModel, Field
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.notes import BUILT
 from konik.sdk import Event, to_value
 
 GOOD, BAD = {"start": 1, "end": 3}, {"start": 3, "end": 1}
@@ -26,6 +27,13 @@ class Period:
 
 moved = Event("moved", Period)
 booked = Event("booked", Period, queue=10)
+
+
+def claimed(value):
+    """Returns the value with the claim that its sender has built it. No node asks about it, but the run's step does."""
+    message = to_value(value)
+    message.claim = BUILT
+    return message
 
 
 def start(cluster, flow, **inputs):
