@@ -126,7 +126,7 @@ def pay_out() -> list[str]:
 
 
 @dataclass
-class Transfer:
+class Remittance:
     payee: str
     euros: int
     iban: Masked[str]
@@ -134,12 +134,12 @@ class Transfer:
 
 @dataclass
 class Transfers:
-    transfers: list[Transfer]
+    transfers: list[Remittance]
 
 
 @workflow
 def check_transfers() -> list[str]:
-    proposal = reveal(Transfers([Transfer("Ada", 90, "DE01"), Transfer("Bob", 5, "DE02")]))
+    proposal = reveal(Transfers([Remittance("Ada", 90, "DE01"), Remittance("Bob", 5, "DE02")]))
     checked = ask(Transfers, user="ada", initial=proposal)
     return reveal([f"{transfer.euros} {transfer.iban}" for transfer in checked.transfers])
 
