@@ -36,7 +36,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import Node, ThreadVarDef, WfSpec
 from konik.api.programs import tree, walker
-from konik.api.programs.notes import BLANK, INPUT_VALIDATIONS, Notes
+from konik.api.programs.notes import BLANK, BUILT, INPUT_VALIDATIONS, Notes
 from konik.api.programs.serialization import parse_block
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.searches import every_page
@@ -175,6 +175,7 @@ async def given_variables(client: ApiClient, spec: WfSpec, id: WfRunId) -> tuple
             if node in calls and not variables[name].masked:
                 call = await client.call("GetTaskRun", calls[node], TaskRun)
                 variables[name].value.CopyFrom(call.input_variables[0].value)
+                variables[name].value.claim = BUILT  # As in this run, the step judges it, and the node does not ask.
             elif node in calls or dropped_steps(steps):
                 changed.add(name)
     return list(variables.values()), changed

@@ -19,6 +19,7 @@ from konik.api.pb.schemas_pb2 import CheckEventRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.notes import BUILT
 from konik.objectstore.names import Owner
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
@@ -268,6 +269,8 @@ def rerun(
                     why = "is masked" if each.masked else "may have changed during the run"
                     raise UsageError(f"{name} {why}, so it must be given: konik rerun {run} {name}=VALUE")
                 request.variables[name].CopyFrom(copied(each.value))
+                if each.value.claim:  # Its class may have changed since, so the new run checks it again.
+                    request.variables[name].claim = BUILT
         set_id(request, id)
         return request
 

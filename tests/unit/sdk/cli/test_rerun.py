@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
-from konik.sdk import Masked, Workflow, reveal, stage, started_by, task, task_context, workflow
+from konik.sdk import Masked, RunFailed, Workflow, reveal, stage, started_by, task, task_context, workflow
 from konik.sdk.ids import wf_run_id_text
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -145,6 +145,26 @@ def test_an_input_with_a_validation_step_is_repeated_as_it_was_given(monkeypatch
         konik("start", "book", 'paid={"id": "x"}', "--wait")
     (first,) = cluster.runs(book)
     assert konik("rerun", wf_run_id_text(first.id), "--wait").stdout.splitlines()[-1] == first.result == "R-x"
+
+
+def test_the_current_class_judges_a_repeated_input(monkeypatch):
+    @dataclass
+    class Stricter:
+        id: str
+
+        def __post_init__(self):
+            raise ValueError("the id is closed")
+
+    @workflow(name="book")
+    def stricter(paid: Stricter, earlier: Stricter | None = None) -> str:
+        return paid.id
+
+    cluster = connect(monkeypatch, Cluster(book))
+    cluster.start(book.options(id="first"), Paid("x"))
+    cluster.deploy(stricter, force=True)
+    konik("rerun", "first", "--id", "second")
+    with pytest.raises(RunFailed, match="the id is closed"):
+        _ = cluster.run(stricter, "second").result
 
 
 def test_a_validated_input_that_the_code_assigns_must_be_given(monkeypatch):
