@@ -254,6 +254,9 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         request = deepcopy(request)
         for field, value in whole.items():
             request.results[field].CopyFrom(value)
+    # A validator could turn the asterisks into something that passes for a value.
+    if task.status in OPEN and (wrong := form_secrets.unrecognised_rows(task, request.results)):
+        raise wrong_fields(f"the answer does not fit the form {task.user_task_def_id.name}", wrong)
     building = None if run is None else built_answers.building_for(run, task)
     if run is not None and building is not None:
         request = built_answers.with_built_results(run, task, building, request)

@@ -113,6 +113,24 @@ def test_only_the_sole_author_of_a_table_reads_its_masked_column():
         assert kit.form(id).values == {"payments": [row("dan", 2)]}
 
 
+@dataclass
+class CleanedBatch(Batch):
+    def __post_init__(self):
+        for payment in self.payments:
+            payment.iban = payment.iban.replace("*", "")
+
+
+def test_a_validator_never_gets_the_asterisks_of_a_row():
+    @workflow
+    def cleaned(draft: CleanedBatch) -> None:
+        ask(CleanedBatch, group="finance", initial=draft)
+
+    kit = Cluster(cleaned)
+    run = kit.start(cleaned, CleanedBatch(PROPOSED))
+    with pytest.raises(InvalidArgument, match="save a draft"):
+        kit.sync_client().answer(run.id, {"payments": [row("bob", 6, pin=1)]}, "carl", id=kit.forms()[0].id)
+
+
 class Account(BaseModel):
     holder: str
     iban: Masked[Annotated[str, Field(pattern="^DE")]]
