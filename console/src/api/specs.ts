@@ -11,6 +11,11 @@ export function webhookOf(wfSpecName = ""): string | undefined {
   return /^webhook:(.+)/.exec(wfSpecName)?.[1];
 }
 
+/** The event whose late arrivals an incident has in place of runs, if any. */
+export function lateEventOf(wfSpecName = ""): string | undefined {
+  return /^event:(.+)/.exec(wfSpecName)?.[1];
+}
+
 /** The variable with the options of one start of a task. */
 export const TASK_OPTIONS = "%options";
 

@@ -2,7 +2,7 @@
 
 import { call } from "../../api/calls";
 import { useDenial, useRepairDenial } from "../../api/permissions";
-import { webhookOf } from "../../api/specs";
+import { lateEventOf, webhookOf } from "../../api/specs";
 import { Action } from "../../components/dialog";
 import { runsText } from "../../components/run_link";
 import type { BulkJob, Incident } from "../../contract";
@@ -26,13 +26,15 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
     started(
       await call("konik.v1.Runs/ResolveIncident", { ...confirmedRuns(incident), action, reason, includeWaiting }),
     );
-  if (webhookOf(wfSpecName)) {
-    const deliveries = `${Number(wfRuns).toLocaleString()} of the deliveries to ${webhookOf(wfSpecName)}`;
+  const webhook = webhookOf(wfSpecName);
+  const event = lateEventOf(wfSpecName);
+  if (webhook || event) {
+    const members = `${Number(wfRuns).toLocaleString()} of the ${webhook ? `deliveries to ${webhook}` : `late events ${event}`}`;
     return (
       <>
         <Action
           name="Rescue"
-          question={`${deliveries} will be read by the current code, and sent again.`}
+          question={`${members} will be ${webhook ? "read by the current code, and sent again" : "offered to any run for a day"}.`}
           obstacle={runDenial}
           hasReason
           act={resolve("RESCUE")}
@@ -40,7 +42,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         />
         <Action
           name="Dismiss"
-          question={`${deliveries} will leave this incident. Their bodies will be deleted.`}
+          question={`${members} will leave this incident. Their ${webhook ? "bodies" : "contents"} will be deleted.`}
           obstacle={runDenial}
           hasReason
           act={resolve("ABORT")}

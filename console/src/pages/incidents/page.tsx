@@ -3,7 +3,7 @@
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { useStartable, webhookOf } from "../../api/specs";
+import { lateEventOf, useStartable, webhookOf } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { RunLink, runsText } from "../../components/run_link";
@@ -32,7 +32,8 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const undos = runsIn({ results: incidents.filter((incident) => incident.step?.isFailedCompensation) }, "FAILED");
   // A run with a failed compensation can have any status, and can also be in the incident of its own failure.
   const deliveries = runsIn({ results: incidents.filter((incident) => webhookOf(incident.wfSpecName)) }, "FAILED");
-  const failed = runsIn(answer, "FAILED") - undos - deliveries;
+  const late = runsIn({ results: incidents.filter((incident) => lateEventOf(incident.wfSpecName)) }, "FAILED");
+  const failed = runsIn(answer, "FAILED") - undos - deliveries - late;
   const held = runsIn(answer, "HELD");
   const retrying = runsIn(answer, "RETRYING");
   const stuck = runsIn(answer, "STUCK");
@@ -62,6 +63,11 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
           {deliveries > 0 && (
             <Fact name="Failed deliveries" mood="bad">
               {deliveries.toLocaleString()}
+            </Fact>
+          )}
+          {late > 0 && (
+            <Fact name="Late events" mood="bad">
+              {late.toLocaleString()}
             </Fact>
           )}
           {undos > 0 && (
@@ -169,7 +175,8 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
   const incident = found.answer?.results?.find((candidate) => candidate.id === id);
   const unserved = incident?.unserved;
   const webhook = webhookOf(workflow);
-  const noun = webhook ? "delivery" : "run";
+  const event = lateEventOf(workflow);
+  const noun = memberNoun(workflow);
   return (
     <main>
       <Header
@@ -182,7 +189,7 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
       <Trouble of={found.trouble} />
       <Jobs {...jobs} />
       {found.answer && !incident && (
-        <Empty icon="check" title={`This incident has no ${webhook ? "deliveries" : "runs"} left.`} />
+        <Empty icon="check" title={`This incident has no ${noun.many.toLowerCase()} left.`} />
       )}
       {incident && (
         <Panel
@@ -195,9 +202,11 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
         >
           <p class={`notice ${mood(stateOf(incident))}`}>{incident.pattern}</p>
           <Facts>
-            <Fact name={webhook ? "Webhook" : "Workflow"}>
-              <a href={webhook ? link("webhooks", webhook) : link("workflows", workflow)}>{webhook ?? workflow}</a>
-            </Fact>
+            {!event && (
+              <Fact name={webhook ? "Webhook" : "Workflow"}>
+                <a href={webhook ? link("webhooks", webhook) : link("workflows", workflow)}>{webhook ?? workflow}</a>
+              </Fact>
+            )}
             <Fact name="Step">
               <StepName of={incident.step} /> <span class="faint">{incident.step?.place}</span>
             </Fact>
@@ -206,10 +215,10 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
                 <a href={link("queues", unserved.task!, unserved.queue!)}>{unserved.queue}</a>
               </Fact>
             )}
-            <Fact name={`Oldest ${noun}`}>
+            <Fact name={`Oldest ${noun.one.toLowerCase()}`}>
               <Time of={incident.firstTime} />
             </Fact>
-            <Fact name={`Latest ${noun}`}>
+            <Fact name={`Latest ${noun.one.toLowerCase()}`}>
               <Time of={incident.latest?.time} />
             </Fact>
             {incident.heldUntil && (
@@ -232,9 +241,16 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
   );
 }
 
+/** What the incidents under this name list. */
+function memberNoun(wfSpecName?: string): { one: string; many: string } {
+  if (webhookOf(wfSpecName)) return { one: "Delivery", many: "Deliveries" };
+  return lateEventOf(wfSpecName) ? { one: "Event", many: "Events" } : { one: "Run", many: "Runs" };
+}
+
 function Members({ of }: { of: Incident }) {
   const webhook = webhookOf(of.wfSpecName);
-  const title = webhook ? "Deliveries" : "Runs";
+  const event = lateEventOf(of.wfSpecName);
+  const { one, many: title } = memberNoun(of.wfSpecName);
   const pages = usePages();
   const request = { wfSpecName: of.wfSpecName, id: of.id, limit: PAGE_RUNS, bookmark: pages.bookmark };
   const { answer, trouble } = useCurrent(
@@ -248,7 +264,7 @@ function Members({ of }: { of: Incident }) {
         <table class="runs">
           <thead>
             <tr>
-              <th>{webhook ? "Delivery" : "Run"}</th>
+              <th>{one}</th>
               <th>Error</th>
               <th>Since</th>
             </tr>
@@ -257,7 +273,11 @@ function Members({ of }: { of: Incident }) {
             {(answer?.results ?? []).map(({ wfRunId, inputs, error, time }) => (
               <tr key={idText(wfRunId)}>
                 <td>
-                  {webhook ? <DeliveryLink webhook={webhook} id={wfRunId} /> : <RunLink id={wfRunId} inputs={inputs} />}
+                  {webhook ? (
+                    <DeliveryLink webhook={webhook} id={wfRunId} />
+                  ) : (
+                    (event ?? <RunLink id={wfRunId} inputs={inputs} />)
+                  )}
                 </td>
                 <td>
                   {error}
