@@ -83,10 +83,10 @@ def _require_arrival(value: object, annotation: Any) -> None:
     if not _runs_code_on_arrival(shape):
         return
     try:
-        with setting(IS_PROBING, True), setting(TRUST, Trust.ALL):
+        with setting(IS_PROBING, shape.holds_envelope), setting(TRUST, Trust.ALL):
             shape.read(shape.write(value), exact=False)
     except Exception:  # A hook may raise anything, and may quote a masked field.
-        raise Refusal.of("the value could not be passed to a task, because its class refuses its own fields") from None
+        raise Refusal.of("the value could not be passed to a task, because its class cannot read it back") from None
 
 
 @lru_cache(_CACHED_MAX)

@@ -26,6 +26,7 @@ from pydantic import (
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import Stored, ValueConversionError, from_value, task, to_value, validate, workflow
+from konik.sdk.errors import InvalidArgument
 from konik.sdk.values.building import built
 from konik.testing import Cluster
 
@@ -334,17 +335,29 @@ def take_customer(customer: Customer) -> None:
     received.append(customer)
 
 
+MARKED_WALLET = VariableValue(
+    json_obj='{"owner": {"email": "a"}}', tags=json.dumps([[1, "value", [{"email": "a", "$final": True}, []]]])
+)
+
+
+@task
+def find_wallet() -> Wallet:
+    return MARKED_WALLET
+
+
 @workflow
 def open_wallet(wallet: Wallet) -> None:
     take_customer(wallet.owner)
+    take_customer(find_wallet().owner)
 
 
-def test_a_run_does_not_move_a_mark_out_of_a_tag():
-    tags = [[1, "value", [{"email": "a", "$final": True}, []]]]
-    sent = VariableValue(json_obj='{"owner": {"email": "a"}}', tags=json.dumps(tags))
+def test_a_mark_does_not_leave_a_tag():
     cluster = Cluster(open_wallet, retries=False)
-    cluster.start(open_wallet, Wallet(owner=Customer(email="a")))
-    assert cluster.start(open_wallet, sent).status != "COMPLETED"
+    with pytest.raises(InvalidArgument, match="a tag of Customer has the key"):
+        cluster.start(open_wallet, MARKED_WALLET)
+    run = cluster.start(open_wallet, Wallet(owner=Customer(email="a")))
+    with pytest.raises(Exception, match="pass the whole model"):
+        _ = run.result
     assert received == [Customer(email="a")]
 
 
