@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from konik.sdk import Calendar, Event, ask, first, reassign, sleep, task, timeout, workflow
+from konik.sdk import Calendar, Event, ask, first, reassign, sleep, task, task_context, timeout, workflow
 from konik.statemachine import version
 from konik.testing import Cluster
 from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
@@ -57,6 +57,18 @@ def test_a_task_under_a_new_timeout_completes():
 
     cluster, run = after_outage(flow)
     assert run.status == "COMPLETED" and cluster.calls == [("record", BACK)]
+
+
+def test_a_retry_that_was_due_during_the_outage_has_its_whole_timeout():
+    @task(retries=1, backoff=HOUR, timeout=MINUTE)
+    def charge() -> None:
+        if not task_context().attempt_number:
+            raise ConnectionError("the bank is down")
+
+    def flow() -> None:
+        charge()
+
+    assert after_outage(flow)[1].status == "COMPLETED"
 
 
 def test_a_form_has_all_of_its_times():

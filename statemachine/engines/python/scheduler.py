@@ -19,7 +19,7 @@ from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.kernel import flow, late_timers
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import paused_threads, states, timeouts, transitions
 from konik.statemachine.engines.python.live.computations import queue, slices
 from konik.statemachine.engines.python.live.control import (
@@ -47,7 +47,7 @@ from konik.statemachine.engines.python.live.steps import STEPS, group, restarts,
 from konik.statemachine.moves import operations
 from konik.statemachine.moves.handover import migration_plans
 from konik.statemachine.moves.switch import attempts
-from konik.statemachine.runs import failures, node_type
+from konik.statemachine.runs import failures, late_timers, node_type
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run

@@ -43,6 +43,7 @@ from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChange
 from konik.statemachine.meta import PUBLIC_URL_KEY, signatures
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.runs import late_timers
 from konik.statemachine.runs.tasks import (
     history,
     parking,
@@ -357,6 +358,7 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
             _refuse(task, ticket, size)
             return False
     (node, nonce), stream, number = process, ticket.stream, ticket.number
+    late_timers.before_attempt(context, task.task_run.id.wf_run_id)
     task.set_status(TASK_RUNNING)
     set_timestamp(attempt.start_time, context.now_ms)
     waited_ms = context.now_ms - milliseconds(attempt.schedule_time)

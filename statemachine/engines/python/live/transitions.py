@@ -15,7 +15,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.kernel import flow, late_timers
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import timeouts
 from konik.statemachine.engines.python.live.computations import slices
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding, failure_holds, handler_failures
@@ -29,7 +29,7 @@ from konik.statemachine.moves.switch import attempts
 from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.plan.compiled import NodePlan, ThreadPlan
 from konik.statemachine.plan.dataflow import Preamble
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, late_timers
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.starts import new_node_run

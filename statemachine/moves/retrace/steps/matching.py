@@ -10,7 +10,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.kernel import flow, late_timers, requests
+from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.steps import task
@@ -21,6 +21,7 @@ from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceab
 from konik.statemachine.moves.retrace.tracing.tracer import AT_STEP, FAILED, Tracer, Turn
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.labels import label
+from konik.statemachine.runs import late_timers
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import start_ms
 

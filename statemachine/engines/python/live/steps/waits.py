@@ -11,7 +11,6 @@ from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
-from konik.statemachine.engines.python.kernel import late_timers
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.history import node_runs
 from konik.statemachine.engines.python.live.scheduling import external_events, guarded_waits, races, turns, wakeups
@@ -20,7 +19,7 @@ from konik.statemachine.engines.python.live.steps import answers, batches
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.storage.cells import HEADER_KEY
-from konik.statemachine.runs import form_successors, user_tasks
+from konik.statemachine.runs import form_successors, late_timers, user_tasks
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import key_guards, remote_waits, uuid_keys
 from konik.statemachine.runs.node_type import WARNING, At, start_ms

@@ -7,8 +7,11 @@ For example, the cluster is down from 0:30 to 3:00, and a run has called `sleep(
 A form with `deadline=HOUR` then ends at 4:00. A second `sleep(HOUR)` ends at 2:00 instead, so it is over at once.
 """
 
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_spec_pb2 import SleepNode
 from konik.statemachine import meta, version
+from konik.statemachine.context import Context
+from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -18,6 +21,13 @@ def catch_up(run: Run) -> None:
     entry_ms = meta.now_ms(context.txn)
     if context.now_ms < entry_ms and version.LATE_TIMERS.is_in(run.plan.programs.module.definitions.language):
         context.leave_timer_time(entry_ms)
+
+
+def before_attempt(context: Context, id: WfRunId) -> None:
+    """Like `catch_up`, for an attempt that a timer starts, such as a retry. Its timeout would otherwise be over."""
+    if context.now_ms < meta.now_ms(context.txn) and version.LATE_TIMERS.is_active(context.txn):
+        if (run := wf_runs.find(context, id)) is not None and run.plan.spec.module:
+            catch_up(run)
 
 
 def overslept_ms(run: Run) -> int:
