@@ -24,6 +24,8 @@ EXCEPTIONS = {
     "sdk/language/call_digests.py": {"co_consts", "co_names"},
     # It recognises the usual default factories by their names. One that it misses only gets a validation step.
     "sdk/values/class_code.py": {"co_names"},
+    # Only the stack shows that `once` is called in a loop. One that it misses leaves the check of repeated parts.
+    "sdk/outbox/loops.py": {"currentframe", "f_back", "f_code", "f_globals", "f_locals", "import dis"},
     # pydantic does not say which validator has raised. One that it misses only has its refusal reported to the sender.
     "sdk/values/codec/validated.py": {"f_code", "tb_frame"},
     # It shows a validator's message only if that is a constant, or if the validator has seen no masked field.
