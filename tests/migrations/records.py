@@ -95,7 +95,7 @@ POSITIONS = frozenset(
 """A move may abandon NodeRuns, so these are compared without counting those."""
 IDS = frozenset(
     "TaskRunId.task_guid UserTaskRunId.user_task_guid ExternalEventId.guid ExternalEventNodeRun.offered_guid "
-    "ExternalEventNodeRun.offered_broadcast Permit.id JointRequest.ticket WfRun.incarnation".split()
+    "ExternalEventNodeRun.offered_broadcast Permit.id Permit.prepaid_by JointRequest.ticket WfRun.incarnation".split()
 )
 """These are generated. Each value in the run must stand for one value in the twin."""
 
