@@ -4551,6 +4551,7 @@ export interface WorkingDays {
 export interface WrongField {
   path?: string;
   expected?: string;
+  reason?: string;
 }
 
 /** By the path of each method, what it takes and what it answers. */
