@@ -11,7 +11,7 @@ from konik.api.programs.tree import Json
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.signatures import Signature, digest
-from konik.sdk.values import askings, schema
+from konik.sdk.values import askings, rules, schema
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import type_name
 
@@ -20,7 +20,7 @@ def add(notes: Notes, key: Key, task: Task[Any], parameter: int | None, class_id
     """Adds the check of the type at a position in the task's signature, if it needs one. None is the result."""
     inputs = [declared for declared in task.parameters if not declared.is_context]
     annotation = task.returns if parameter is None else inputs[parameter].annotation
-    if (asking := askings.asking_of(annotation)) is None:
+    if (asking := rules.asking_of(annotation)) is None:
         return
     described: Json = "any"
     with suppress(KeyError, TaskSignatureError):

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 from konik.api.programs.notes import Asking
 from konik.sdk.errors import TaskSignatureError
-from konik.sdk.values import rules
 from konik.sdk.values.annotations import resolved
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.markers import marking_in
@@ -18,14 +17,12 @@ _READING_FIRST: Final = frozenset(
 """pydantic's metadata that sees a value before its type does."""
 
 
-@rules.cached_by_annotation
-def asking_of(annotation: Any) -> Asking | None:
-    """Returns None for a type on whose values the cluster's verdict is always enough."""
+def chosen(annotation: Any, *, has_code: bool) -> Asking | None:
+    """Implements `rules.asking_of`."""
     try:
         parts = list(_parts(annotation, []))
     except NameError, RecursionError, TaskSignatureError:  # The compiler refuses such a type where it matters.
         return None
-    has_code = bool(rules.needing_python(annotation))
     # Plain text in place of a `Sealed` part must not reach the log, so the cluster's check comes first.
     if not declares_sealed(annotation) and any(_reads_as_sent(part, has_code) for part in parts):
         return Asking.ALWAYS

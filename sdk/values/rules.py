@@ -59,6 +59,12 @@ def needing_python(annotation: Any) -> tuple[str, ...]:
     return tuple(f"{place} ({rule})" if place else rule for place, rule in reader.unchecked.items())
 
 
+@cached_by_annotation
+def asking_of(annotation: Any) -> Asking | None:
+    """Says which values need the verdict of their class. It is None if the cluster's is always enough."""
+    return askings.chosen(annotation, has_code=bool(needing_python(annotation)))
+
+
 def sent(value: object, declared: Any, subject: str) -> VariableValue:
     """Converts a value for a run, which then needs no worker to validate it. Raises ValueConversionError."""
     is_valid = is_as_built(value, declared, subject)
@@ -70,7 +76,7 @@ def sent(value: object, declared: Any, subject: str) -> VariableValue:
 
 def claim_of(declared: Any) -> str:
     """Returns the claim with which a value that its class has built needs no worker to be accepted."""
-    if (asking := askings.asking_of(declared)) is None:
+    if (asking := asking_of(declared)) is None:
         return ""
     return PLAIN if asking is Asking.IN_DOUBT else BUILT
 

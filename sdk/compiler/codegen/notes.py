@@ -17,7 +17,7 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Arrival, AutomaticValidation, Validation
 from konik.sdk.registration import class_checks, declared_tasks
 from konik.sdk.registration.tasks import is_stub
-from konik.sdk.values import askings, rules, schema
+from konik.sdk.values import rules, schema
 from konik.sdk.values.codec.shape import type_name
 from konik.sdk.values.notes import NoteReader, has_checks, without_blanks
 from konik.sdk.values.records import UnreadableAnnotation, is_record
@@ -41,7 +41,7 @@ def _add_class_checks(notes: Notes, exchanged: Mapping[Key, Any], to: Translator
         if not is_stub(task) and not isinstance(task, Validation):
             class_checks.add(notes, (OUTPUT, task.name), task, None, class_id)
     for (kind, name), annotation in exchanged.items():
-        if kind in (Arrival.INPUT, Arrival.EVENT, Arrival.FORM) and askings.asking_of(annotation):
+        if kind in (Arrival.INPUT, Arrival.EVENT, Arrival.FORM) and rules.asking_of(annotation):
             class_checks.add(notes, (kind, name), validation_task(annotation, Arrival(kind), name, to), 0, class_id)
     for variable in (variable for main in to.threads[:1] for variable in main.variables):
         if (builder := _builder_of(variable.type, to)) is not None:
@@ -50,7 +50,7 @@ def _add_class_checks(notes: Notes, exchanged: Mapping[Key, Any], to: Translator
 
 def _builder_of(annotation: Any, to: Translator) -> tuple[Task[Any], int | None] | None:
     """Returns a task that has a variable's type in its signature, and the position. It adds one only for validators."""
-    if annotation is None or not askings.asking_of(annotation):
+    if annotation is None or not rules.asking_of(annotation):
         return None
     served = [task for task in to.definitions.tasks.values() if not is_stub(task)]
     if (found := next((task for task in served if task.returns == annotation), None)) is not None:

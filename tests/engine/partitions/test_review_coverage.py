@@ -23,7 +23,7 @@ TREATMENTS = {
     "The event stays set aside at its key, where GetCorrelatedEvent finds it, but its incident can differ.": """
         ReportLateEvent WithdrawLateEvent RescueLateEvent DismissLateEvent""",
     "The delivery keeps its body, and is an incident when it has waited for 30 days.": """
-        PutDeliveredEvent ReportOutcomeOfDelivery""",
+        PutDeliveredEvent PutUnbuiltEvent ReportOutcomeOfDelivery""",
     "The events stay at their key, and the next wait sends it again.": "RespellCorrelationKey",
     "The workers connect again, which sends it again.": "ReviewVersionsOfTask ReviewPlainWorkers",
     "The attempt ends by its timeout.": "TryLostAttemptAgain ReviewWorkerOfTaskRun",
