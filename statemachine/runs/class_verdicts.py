@@ -30,10 +30,12 @@ from konik.statemachine.programs.codec.messages import document_of
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded, Meter
 from konik.statemachine.rejection import Reason, wrong_fields
-from konik.statemachine.runs import ownership
+from konik.statemachine.runs import entrances, ownership
 from konik.statemachine.runs.entrances import Entrance
 from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import keys
+from konik.statemachine.values import work
+from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import is_null
 
 Owner = tuple[str, ...]
@@ -164,10 +166,23 @@ class Building:
                 self._wrong |= {path + part.path: Reason(part.reason) for part in refusal.wrong}
                 return None
         cannot_judge = sent.claim == UNBUILT or (sent.claim not in (BUILT, PLAIN) and self._has_doubt(receivers, sent))
-        if cannot_judge or has_code:
+        if cannot_judge and not self._is_inspected(sent):
+            self._wrong[path] = "strict JSON, without a repeated key"
+        elif cannot_judge or has_code:
             self._questions.append(self._question(receivers, sent, is_answer))
             self._cannot_judge |= cannot_judge
         return None
+
+    def _is_inspected(self, sent: VariableValue) -> bool:
+        """`ownership.py` sees no envelope in JSON that only a worker's parser accepts, and the worker would open it."""
+        if not (text := sent.json_obj or sent.json_arr) or not entrances.may_need_check(text.encode()):
+            return True
+        self._context.spend(work.of_walking(sent))
+        try:
+            json_text.parse(text)
+        except ValueError:
+            return False
+        return True
 
     def _has_doubt(self, receivers: Sequence[Receiver], sent: VariableValue) -> bool:
         def read(meter: Meter) -> Json:

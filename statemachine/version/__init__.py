@@ -689,6 +689,8 @@ PATHS: Final = Change(9)
 """This language version computes with the paths of `pathlib`, which earlier ones can only pass on."""
 ASKED_CLASSES: Final = Change(9)
 """A command takes a value from outside only as its class has built it, if the receiver's notes name a check."""
+BOUNDS_BEFORE_CODE: Final = Change(9)
+"""This language version reads a record that has validators even if they have taken a field out of its bounds."""
 HALF_SURROGATES: Final = Change(9)
 """Half of a surrogate pair fails a webhook's delivery only in a part that is read."""
 FINAL_RECORDS: Final = Change(9)

@@ -110,6 +110,8 @@ class ValueCheck:
     """Whether it refuses asterisks for a masked part, which a reader has sent back."""
     is_answer: bool = False
     """Whether a person has entered the value, who can mean neither an infinity nor a naive datetime."""
+    is_built: bool = False
+    """Whether its class has built the value. The constraints held before its validators, and need not hold after."""
     wrong: dict[str, str] = field(default_factory=dict)
     """What is expected, by path."""
     is_complete: bool = False
@@ -168,6 +170,8 @@ class ValueCheck:
         constraints += [
             Constraint(x, scalars[kind], bound) for x, (kind, bound) in note.checks.items() if kind in scalars
         ]
+        if self.is_built:
+            constraints.clear()
         part, count = part._replace(type=of, document=document), len(self.wrong)
         if self.sender and isinstance(of, UnionType) and type(document) is dict:
             if doubt := verdicts.doubt(of, document, note, self.sender, self.meter, dialect):

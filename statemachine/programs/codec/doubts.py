@@ -18,7 +18,7 @@ from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.models import CheckedType
 from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
 from konik.statemachine.programs.codec.screens import tags_of
-from konik.statemachine.programs.codec.untyped import AnyType
+from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import WireType
 from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter
 
@@ -123,11 +123,15 @@ def _fields(of: RecordType, document: Document, is_owned: bool, meter: Meter) ->
         raise _Misspelt
     for key, field in fields.items():
         declared = of.types.get(field.name, field.type)
+        if is_owned and key != field.name and key in document and field.name in document and field.name not in fields:
+            raise _Doubt  # For a library, the field's name is an unknown key then.
         if (given := key if key in document else field.name) in document:
             if type(document[given]) not in _USUAL_CLASSES.get(type(declared), ()):
                 yield declared, document[given], is_owned
         elif is_owned and not field.has_default and _allows_none(declared):
             raise _Doubt  # The cluster takes a key that Java has left out for None.
+        elif is_owned and not field.has_default and isinstance(declared, OpaqueType):
+            raise _Doubt  # It may have a default that only its library can make.
 
 
 def _entries(of: DictType, document: dict[str, Document], is_owned: bool, meter: Meter) -> list[_Part]:

@@ -127,6 +127,8 @@ class RecordType(WireType):
 
     @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        if self.format.has_validator and meter.checks_constraints and version.BOUNDS_BEFORE_CODE.is_in(meter.language):
+            return self._read_without_bounds(document, meter, dialect, tolerance)
         fields, tags = self.format.fields, self.format.tag
         meter.spend(CONTAINER_COST + 2 * len(fields))
         if self.format.is_root:
@@ -169,6 +171,14 @@ class RecordType(WireType):
         if unset:
             record.mark_unset(unset, meter)
         return record
+
+    def _read_without_bounds(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        """A worker has checked the bounds before the validators ran, which may then have lengthened a string."""
+        meter.checks_constraints = False
+        try:
+            return self.read(document, meter, dialect, tolerance)
+        finally:
+            meter.checks_constraints = True
 
     @override
     def read_other(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:

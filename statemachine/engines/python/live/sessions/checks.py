@@ -6,7 +6,7 @@ from itertools import filterfalse, islice
 from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import BLANK, DeclaredTask, Note, Notes
+from konik.api.programs.notes import BLANK, VALIDATED, DeclaredTask, Note, Notes
 from konik.api.programs.tree import Json
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
@@ -176,6 +176,7 @@ def _run(
         sender = sender or Sender.ANY
     check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, hides_keys, rounded, sender)
     check.is_answer = is_answer
+    check.is_built = value.claim == VALIDATED and version.ASKED_CLASSES.is_active(context.txn)
     check.names_causes = version.NAMED_CAUSES.is_active(context.txn)
     if is_strict and version.SCREENED_CHECKS.is_active(context.txn):
         check.screens = Screens(programs.notes, rounded)
