@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1akonik/v1/name_owners.proto\x12\x08konik.v1\"P\n\nNameOrigin\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07project\x18\x02 \x01(\t\x12\x0e\n\x06module\x18\x03 \x01(\t\x12\x13\n\x0b\x66ingerprint\x18\x04 \x01(\t\"M\n\x14PutTaskOwnersRequest\x12%\n\x07origins\x18\x01 \x03(\x0b\x32\x14.konik.v1.NameOrigin\x12\x0e\n\x06\x61\x64opts\x18\x02 \x01(\x08\"Q\n\x18PutWorkflowOwnersRequest\x12%\n\x07origins\x18\x01 \x03(\x0b\x32\x14.konik.v1.NameOrigin\x12\x0e\n\x06\x61\x64opts\x18\x02 \x01(\x08\";\n\tNameOwner\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07project\x18\x02 \x01(\t\x12\x0f\n\x07modules\x18\x03 \x03(\t\"3\n\x0c\x46ormerOwners\x12#\n\x06owners\x18\x01 \x03(\x0b\x32\x13.konik.v1.NameOwnerb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1akonik/v1/name_owners.proto\x12\x08konik.v1\"`\n\nNameOrigin\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07project\x18\x02 \x01(\t\x12\x0e\n\x06module\x18\x03 \x01(\t\x12\x13\n\x0b\x66ingerprint\x18\x04 \x01(\t\x12\x0e\n\x06\x63opies\x18\x05 \x03(\t\"M\n\x14PutTaskOwnersRequest\x12%\n\x07origins\x18\x01 \x03(\x0b\x32\x14.konik.v1.NameOrigin\x12\x0e\n\x06\x61\x64opts\x18\x02 \x01(\x08\"Q\n\x18PutWorkflowOwnersRequest\x12%\n\x07origins\x18\x01 \x03(\x0b\x32\x14.konik.v1.NameOrigin\x12\x0e\n\x06\x61\x64opts\x18\x02 \x01(\x08\";\n\tNameOwner\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07project\x18\x02 \x01(\t\x12\x0f\n\x07modules\x18\x03 \x03(\t\"3\n\x0c\x46ormerOwners\x12#\n\x06owners\x18\x01 \x03(\x0b\x32\x13.konik.v1.NameOwnerb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,13 +32,13 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.name_owners_pb
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_NAMEORIGIN']._serialized_start=40
-  _globals['_NAMEORIGIN']._serialized_end=120
-  _globals['_PUTTASKOWNERSREQUEST']._serialized_start=122
-  _globals['_PUTTASKOWNERSREQUEST']._serialized_end=199
-  _globals['_PUTWORKFLOWOWNERSREQUEST']._serialized_start=201
-  _globals['_PUTWORKFLOWOWNERSREQUEST']._serialized_end=282
-  _globals['_NAMEOWNER']._serialized_start=284
-  _globals['_NAMEOWNER']._serialized_end=343
-  _globals['_FORMEROWNERS']._serialized_start=345
-  _globals['_FORMEROWNERS']._serialized_end=396
+  _globals['_NAMEORIGIN']._serialized_end=136
+  _globals['_PUTTASKOWNERSREQUEST']._serialized_start=138
+  _globals['_PUTTASKOWNERSREQUEST']._serialized_end=215
+  _globals['_PUTWORKFLOWOWNERSREQUEST']._serialized_start=217
+  _globals['_PUTWORKFLOWOWNERSREQUEST']._serialized_end=298
+  _globals['_NAMEOWNER']._serialized_start=300
+  _globals['_NAMEOWNER']._serialized_end=359
+  _globals['_FORMEROWNERS']._serialized_start=361
+  _globals['_FORMEROWNERS']._serialized_end=412
 # @@protoc_insertion_point(module_scope)

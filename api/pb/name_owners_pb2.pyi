@@ -7,16 +7,18 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NameOrigin(_message.Message):
-    __slots__ = ("name", "project", "module", "fingerprint")
+    __slots__ = ("name", "project", "module", "fingerprint", "copies")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PROJECT_FIELD_NUMBER: _ClassVar[int]
     MODULE_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
+    COPIES_FIELD_NUMBER: _ClassVar[int]
     name: str
     project: str
     module: str
     fingerprint: str
-    def __init__(self, name: _Optional[str] = ..., project: _Optional[str] = ..., module: _Optional[str] = ..., fingerprint: _Optional[str] = ...) -> None: ...
+    copies: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., project: _Optional[str] = ..., module: _Optional[str] = ..., fingerprint: _Optional[str] = ..., copies: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PutTaskOwnersRequest(_message.Message):
     __slots__ = ("origins", "adopts")

@@ -6,7 +6,7 @@ A declaration, a name that the code has chosen, and a client that only starts ru
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import batched
+from itertools import batched, islice
 from pathlib import Path
 from typing import Any, Final
 
@@ -27,6 +27,7 @@ from konik.sdk.registration.tasks import is_stub
 from konik.sdk.transport.interfaces import ApiClient
 
 _NAMES_PER_REQUEST_MAX: Final = 1_000
+_COPIES_MAX: Final = 20
 
 OwnersRequest = PutTaskOwnersRequest | PutWorkflowOwnersRequest
 
@@ -46,6 +47,7 @@ def of_workflows(workflows: Sequence[CompiledWorkflow], fingerprints: Mapping[st
         if workflow.has_default_name and not workflow.is_declaration:
             origins.append(origin := _origin(workflow.request.name, workflow.function))
             origin.fingerprint = fingerprints[origin.name]
+            origin.copies.extend(() if origin.project else islice(_copies(workflow.function), _COPIES_MAX))
     for batch in batched((origin for origin in origins if origin.module), _NAMES_PER_REQUEST_MAX, strict=False):
         yield PutWorkflowOwnersRequest(origins=batch)
     yield from of_tasks({task.function: task for workflow in workflows for task in workflow.tasks}.values())
@@ -84,13 +86,25 @@ def _method(request: OwnersRequest) -> str:
     return request.DESCRIPTOR.name.removesuffix("Request")
 
 
+def _file_of(function: Callable[..., Any]) -> Path:
+    return Path(getattr(inspect.unwrap(function), "__globals__", {}).get("__file__") or "")
+
+
+def _copies(function: Callable[..., Any]) -> Iterator[str]:
+    """Yields the other modules in its folder that define such a function, as `orders_v1.py` beside `orders_v2.py`."""
+    file = _file_of(function)
+    definition = f"def {function.__name__}(".encode()
+    for other in sorted(file.parent.glob("*.py")) if file.is_file() else ():
+        with suppress(OSError):
+            if other != file and definition in other.read_bytes():
+                yield other.stem
+
+
 def _origin(name: str, function: Callable[..., Any]) -> NameOrigin:
     """A function without a file, as in a notebook, has neither a project nor a module."""
-    written = inspect.unwrap(function)
-    file = Path(getattr(written, "__globals__", {}).get("__file__") or "")
-    if not file.is_file():
+    if not (file := _file_of(function)).is_file():
         return NameOrigin(name=name)
-    module = module_name(written.__module__)
+    module = module_name(inspect.unwrap(function).__module__)
     if file.stem not in (module.rpartition(".")[2], "__init__"):  # A loader has made up the module's name.
         module = file.stem
     return NameOrigin(name=name, project=project_of(file.absolute()), module=module)

@@ -64,7 +64,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWfSpecRequest.name PutWorkflowEventDefRequest.name PutWorkflowMigrationPlanRequest.name
         PutTenantRequest.id PutPrincipalRequest.id PutPrincipalRequest.per_tenant_acls[]
         PutTaskDefRequest.fingerprint PutWfSpecRequest.fingerprint GetLatestWfSpecRequest.fingerprint
-        NameOrigin.name NameOrigin.project NameOrigin.module NameOrigin.fingerprint
+        NameOrigin.name NameOrigin.project NameOrigin.module NameOrigin.fingerprint NameOrigin.copies[]
         PutStandaloneTaskRequest.module PutStandaloneTaskRequest.limits_digest
         PutStandaloneTaskRequest.fingerprint RunWfRequest.task_signature ScheduleWfRequest.task_signature
         VariableDef.name VariableAssignment.variable_name VariableMutation.lhs_name ThreadSpec.temporaries[]
@@ -223,7 +223,7 @@ _FIELDS_BY_LIMIT: Final = {
         AwaitWfRunsRequest.ids UserTaskNode.escalations EditScheduleRequest.paths
     """,
     LIST_ITEMS_MAX: """
-        PutTaskOwnersRequest.origins PutWorkflowOwnersRequest.origins
+        PutTaskOwnersRequest.origins PutWorkflowOwnersRequest.origins NameOrigin.copies
         ConvertCallRequest.variables
         LHTaskError.causes LHTaskException.causes ReportedCause.classes Cut.partitions
         TaskNode.retry_on ScheduleOptions.headers ScheduleCalendar.skipped_days

@@ -269,7 +269,7 @@ _ADDED_IN_9: Final = {
     "Ticket": "reads_large_calls",
     "PutTaskOwnersRequest": "origins adopts",
     "PutWorkflowOwnersRequest": "origins adopts",
-    "NameOrigin": "name project module fingerprint",
+    "NameOrigin": "name project module fingerprint copies",
     "SupplyResultRequest": "task_run_id result reason",
     "PutTaskDefRequest": "begins_stored_result adds_members",
 }

@@ -4,6 +4,7 @@ Workers and deploys send them before they register anything. A name belongs to t
 another one adopts it or its definition is deleted.
 """
 
+from itertools import product
 from typing import Final
 
 from konik.api.pb.name_owners_pb2 import (
@@ -77,7 +78,8 @@ def _conflict(context: Context, owner: NameOwner, origin: NameOrigin) -> Rejecti
         if owner.project == origin.project:
             return None
         return _refusal("workflow", origin.name, f"the project {origin.project}", f"the project {owner.project}")
-    if not owner.modules or not all(module_names.are_different(origin.module, other) for other in owner.modules):
+    pairs = product((origin.module, *origin.copies), owner.modules)
+    if not owner.modules or not all(module_names.are_different(own, other) for own, other in pairs):
         return None
     if origin.fingerprint and fingerprint_key(context, origin.name, origin.fingerprint) is not None:
         return None  # The same code has moved.

@@ -42,9 +42,9 @@ def load(tmp_path, monkeypatch):
     """Writes a module into a folder of its own, and imports it. Its workflow is new code, unless `code` is given."""
     numbers = count()
 
-    def load(project, name="tasks", *, options="", parameters="user: str", body="return user", code=None):
+    def load(project, name="tasks", *, options="", parameters="user: str", body="return user", code=None, at=None):
         number = next(numbers)
-        (folder := tmp_path / str(number)).mkdir()
+        (folder := tmp_path / (at or str(number))).mkdir(exist_ok=True)
         if project:
             (folder / "pyproject.toml").write_text(f"project.name = '{project}'")
         source = SOURCE.format(options=options, parameters=parameters, body=body, code=code or f"return {number}")
@@ -125,6 +125,14 @@ def test_a_declaration_owns_nothing_and_is_not_refused(site, load):
     deploy(site, other.caller)
     deploy(site, other.process)
     assert adopt(site, other) == []
+
+
+def test_without_a_project_a_copy_in_the_same_folder_replaces_the_workflow(site, load):
+    deploy(site, load("", "old", at="shop").process)
+    deploy(site, (new := load("", "new", at="shop")).process)
+    assert run_blocking(site.start(new.process).result()) == 1
+    with pytest.raises(DeployError, match="belongs to the module new"):
+        deploy(site, load("", "shipping").process)
 
 
 def test_a_chosen_name_is_not_refused(site, load):
