@@ -122,7 +122,7 @@ class RunTemplate:
             raise Declined("existing id")
         if (plan.events_since_start or plan.entrypoint.interrupts) and context.txn.first(prefix, keys.after(prefix)):
             raise Declined("early event")
-        given = request.variables
+        given: Mapping[str, VariableValue] = request.variables
         if plan.programs.class_checks:
             given = (building := wf_runs.building_of_inputs(context, plan, ())).built(plan, "input", given)
             building.finish()

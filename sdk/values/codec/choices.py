@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from types import NoneType
-from typing import Any, override
+from typing import Any, cast, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque
@@ -84,7 +84,7 @@ class Enumeration(Shape):
         if self.is_raw and not has_plain_values(self.kind):
             for member in self.values:
                 if self.dump(member) == document:
-                    return member
+                    return cast(enum.Enum, member)
         raise self.misfit(document)
 
     def _typed(self, raw: Any) -> Any:

@@ -27,7 +27,7 @@ _PART_COST: Final = 3
 
 _DATE: Final = r"\d{4}-\d\d-\d\d"
 _TIME: Final = r"\d\d:\d\d:\d\d(\.\d{1,6})?"
-_USUAL_STRINGS: Final[dict[type[WireType], re.Pattern[str]]] = {
+_USUAL_STRINGS: Final[dict[type, re.Pattern[str]]] = {
     kind: re.compile(pattern, re.ASCII)
     for kind, pattern in {
         scalars.DecimalType: r"-?\d+(\.\d+)?",

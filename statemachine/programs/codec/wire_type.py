@@ -222,7 +222,7 @@ class WireType(ABC):
             text = compact(document.detail, meter)
             if any(key in text for key in _GUARDED_KEYS):
                 raise type_error(f"this field of a model cannot be sent as a {self.name}; pass the whole model")
-            document = join(*document.detail, meter)
+            document = join(document.detail[0], document.detail[1], meter)
             dialect = JSON
         value = self.read_whole(document, meter, dialect)
         meter.has_made_record |= type(value) is Record or type(bare(document)) in (dict, list)

@@ -132,7 +132,9 @@ def unchecked(document: Json, declared: TypeDefinition, bytes_max: int) -> Varia
 def unbuilt(document: Json) -> VariableValue:
     """Returns the document as JSON text for a worker. Its numbers keep their digits."""
     text = _EXACT_ENCODER.encode(document).decode()
-    return VariableValue(**{"json_arr" if type(document) is list else "json_obj": text}, claim=UNBUILT)
+    if type(document) is list:
+        return VariableValue(json_arr=text, claim=UNBUILT)
+    return VariableValue(json_obj=text, claim=UNBUILT)
 
 
 def as_certain(value: VariableValue) -> VariableValue:
