@@ -13,6 +13,7 @@ spellings. `statemachine/programs/codec/linker.py` has the grammar of types.
   `duration`.
 * `EmailStr`: a string with the `format` `email`.
 * `Multiline()`, `Var(masked=True)`: `x-multiline`, `x-masked`.
+* A field that pydantic reads at another place than it writes: `x-read-at`, with the keys and indexes of that place.
 * `Stored()`, `Sealed()`: the envelope, with its key in `x-envelope`, and the schema of its content in `x-content`.
 """
 
@@ -51,7 +52,7 @@ _TIME: Final = r"^[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]+)?(Z|[-+][0-9:.]+)?$"
 _DURATION: Final = r"^-?P([0-9]+[YMWD])*(T([0-9]+[HM])*([0-9]+(\.[0-9]+)?S)?)?$"
 _JSON_TYPES: Final = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _ENVELOPES: Final = ("$stored", "$sealed", "$stored+sealed")
-_OF_MARKERS: Final = ("x-file", "x-fixed", "x-total", "x-buttons", "x-labels")
+_OF_NOTES: Final = ("x-file", "x-fixed", "x-total", "x-buttons", "x-labels", "x-read-at")
 
 _OF_NUMBERS: Final = {
     "gt": "exclusiveMinimum",
@@ -185,7 +186,7 @@ class Schemas:
         remarks = {"title": note.title, "description": note.description, "x-masked": note.is_masked}
         if isinstance(note.keywords, dict):
             self._count(note.keywords)
-            remarks |= {keyword: value for keyword, value in note.keywords.items() if keyword in _OF_MARKERS}
+            remarks |= {keyword: value for keyword, value in note.keywords.items() if keyword in _OF_NOTES}
         return schema | {keyword: value for keyword, value in remarks.items() if value}
 
     def _plain(self, described: Json, note: Note, place: _Place) -> Schema:

@@ -100,7 +100,7 @@ class Note(Struct, omit_defaults=True):
     discriminator: Json = ""
     """Of a union: the name of the field without which pydantic chooses no member."""
     keywords: Json = None
-    """What a form's markers add to the schema, such as `{"x-total": true}`."""
+    """What a form's markers or a field's alias add to the schema, such as `{"x-total": true}`."""
     refused_names: Json = None
     """Of a record: the names of the fields that its class takes only under an alias."""
     class_check: Json = None

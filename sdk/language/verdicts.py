@@ -18,7 +18,7 @@ from konik.sdk.language.validation import reason_for
 from konik.sdk.values import rules, transfers
 from konik.sdk.values.building import WrongFields, built
 from konik.sdk.values.conversion import as_plain, revalidated, to_value
-from konik.sdk.values.records import record_of
+from konik.sdk.values.records import JsonPath, read_at, record_of
 
 _WRONG_PARTS_MAX: Final = 50
 _CHARACTERS_MAX: Final = 500
@@ -91,15 +91,27 @@ def _as_json(question: ValueQuestion, annotation: Any) -> str:
 
 def _with_aliases(text: str, form: type) -> str:
     """Moves the fields of a form from their own keys to those at which its class looks for them."""
-    members: dict[Any, Any] = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
-    for field in record_of(form).fields.values():
-        if field.aliases and field.written in members:
-            *outer, last = field.aliases[0]
-            member = members.pop(field.written)
-            container = members
-            for step in outer:
-                if isinstance(inner := container.setdefault(step, {}), msgspec.Raw):
-                    container[step] = msgspec.json.decode(inner)
-                container = container[step]
-            container[last] = member
+    members: Any = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
+    fields = (field for field in record_of(form).fields.values() if field.written in members)
+    moved = [(read_at(form, field), members.pop(field.written)) for field in fields]
+    for path, member in sorted(moved, key=lambda pair: len(pair[0])):  # A path can lead into another field.
+        members = _placed(members, path, member)
     return msgspec.json.encode(members).decode()
+
+
+def _placed(whole: object, path: JsonPath, member: msgspec.Raw) -> object:
+    """Returns the document with the member at this path."""
+    if not path:
+        return member
+    if isinstance(whole, msgspec.Raw):
+        whole = msgspec.json.decode(whole)
+    step = path[0]
+    if isinstance(step, str):
+        members = whole if isinstance(whole, dict) else {}
+        members[step] = _placed(members.get(step), path[1:], member)
+        return members
+    items = whole if isinstance(whole, list) else []
+    # A negative index counts from the end, which must be beyond the items that are there.
+    items += [None] * (-step if step < 0 else step + 1 - len(items))
+    items[step] = _placed(items[step], path[1:], member)
+    return items

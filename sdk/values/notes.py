@@ -22,7 +22,7 @@ from konik.sdk.values.codec.tags import untagged
 from konik.sdk.values.constraints import Constraints
 from konik.sdk.values.markers import Multiline, keywords_of, marking_in
 from konik.sdk.values.narrowing import class_of
-from konik.sdk.values.records import alias_paths, hints_of, is_record, library_of, record_of
+from konik.sdk.values.records import STRUCTS, alias_paths, hints_of, is_record, library_of, read_at, record_of
 
 
 class NoteReader:
@@ -140,6 +140,8 @@ class NoteReader:
             annotation = Annotated[field.type, declared[name]] if name in declared else field.type
             part = self.read(annotation, f"{kind.__name__}.{name}")
             _drop_checks(part, late_constraints.of_field(kind, name))
+            if (path := read_at(kind, field)) != (field.written,) and kind not in STRUCTS:
+                part.keywords = (part.keywords or {}) | {"x-read-at": list(path)}
             note.parts |= without_blanks({name: part})
         for field_name, code in () if is_own else class_code.of_record(kind):
             self.unchecked.setdefault(f"{kind.__name__}.{field_name}".rstrip(".*"), code)

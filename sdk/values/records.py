@@ -247,6 +247,13 @@ def _with_aliases(field: Field, of: Any, options: Mapping[str, Any]) -> Field:
     return dataclasses.replace(field, aliases=tuple(map(tuple, alias_paths(of.validation_alias))))
 
 
+def read_at(kind: type[object], field: Field) -> JsonPath:
+    """Returns a path in JSON at which the class's library finds the field. That is its key, if the library takes it."""
+    if field.aliases:
+        return (field.written,) if (field.written,) in field.aliases else field.aliases[0]
+    return (field.argument if library_of(kind) == "pydantic" else field.written,)
+
+
 def alias_paths(alias: Any) -> list[list[str | int]]:
     """The places in JSON that a string, an `AliasPath` or `AliasChoices` names."""
     if isinstance(alias, str):

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from itertools import groupby, islice, zip_longest
 from operator import attrgetter
 from typing import NamedTuple
@@ -17,7 +18,7 @@ from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, READ, RU
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskField, UserTaskRun
-from konik.api.pb.values_pb2 import InlineStructDef, ReturnType
+from konik.api.pb.values_pb2 import InlineStructDef, ReturnType, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import workflow_schemas
 from konik.api.programs.exchanges import UNKNOWN, encoded_type
@@ -25,13 +26,15 @@ from konik.api.programs.json_schema import Schemas, SchemaTooLarge
 from konik.api.programs.notes import Notes
 from konik.api.programs.tree import Json
 from konik.statemachine import limits
-from konik.statemachine.context import Reader
+from konik.statemachine.context import Context, Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.programs import Programs
+from konik.statemachine.programs.codec.messages import document_of
 from konik.statemachine.queries.shared.lookups import require_natural
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
+from konik.statemachine.runs import class_verdicts
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import keys, tables
@@ -148,12 +151,20 @@ def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
     with reader.as_context() as context:
         for plan in plans:
             if name in plan.programs.event_types:
-                if not (wrong := engine_of(plan).check_event(context, plan, name, content, request.content)):
+                wrong = engine_of(plan).check_event(context, plan, name, content, request.content)
+                if not wrong or _needs_class(context, plan, name, request.content):
                     return Empty()
                 first = first or wrong
     if first:
         raise wrong_fields(f"the content does not fit the event {name}", first)
     return Empty()
+
+
+def _needs_class(context: Context, plan: Plan, event: str, sent: VariableValue) -> bool:
+    """Returns whether the class may accept content that does not fit its type. The command then asks it."""
+    if (to := class_verdicts.receiver(context, plan, ("event", event))) is None:
+        return False
+    return class_verdicts.is_unknown_to_cluster(context, to, partial(document_of, sent), sent.ByteSize())
 
 
 def receivers(reader: Reader, event: str) -> Iterator[Plan]:
