@@ -21,6 +21,7 @@ from tests.console.browsing import answer
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths, opened
 from tests.console.forms import port as port
+from tests.polling import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -269,19 +270,28 @@ def test_a_table_with_a_masked_column_shows_its_other_columns(page, client):
     assert run.result(30) == ["80 DE01", "5 DE02"]
 
 
-def test_an_answer_that_a_validator_refuses_leads_to_the_new_form(page, client, port):
+def test_an_answer_without_a_worker_is_kept_and_can_be_sent_again(page, client, port):
     run = opened(page, client, sign_up)
     field(page, "Name").fill("root")
     expect(field(page, "Password")).to_have_attribute("type", "password")
     field(page, "Password").fill("sesame")
     button(page, "Answer").click()
-    expect(page.get_by_text("The answer is being checked")).to_be_visible()
+    alert = page.get_by_role("alert")
+    expect(alert).to_contain_text(re.compile("cannot be checked or accepted right now.*For an operator: .*no worker"))
+    look_at_both_widths(page, SEEN / "no-worker.png")
+
+    def is_refused():
+        with page.expect_response("**/CompleteUserTaskRun") as answered:
+            button(page, "Answer").click()
+        return answered.value.json()["code"] == "invalid_argument"
 
     command = [sys.executable, "-m", "konik.sdk.cli", "worker", f"{__name__}:sign_up", "--server", f"127.0.0.1:{port}"]
     with subprocess.Popen([*command, "--no-register"]) as worker:
         try:
-            expect(page.get_by_text("Your answer was not accepted. name: it is taken")).to_be_visible(timeout=60_000)
+            eventually(is_refused, "the worker has refused the name", 60)
+            expect_error(field(page, "Name"), "It is taken.")
             expect(field(page, "Name")).to_have_value("root")
+            expect(field(page, "Password")).to_have_value("sesame")
             field(page, "Name").fill("ada")
             button(page, "Answer").click()
             assert run.result(30) == "ada"

@@ -67,6 +67,7 @@ export function Trouble({ of }: { of?: Error }) {
   return of?.message && !(of instanceof Outage) ? (
     <p class="notice bad" role="alert">
       {of.message}
+      {typeof of.cause === "string" && of.cause && <small class="for-operator">For an operator: {of.cause}</small>}
     </p>
   ) : null;
 }

@@ -86,6 +86,13 @@ function valueOf(field: Field, draft: Draft): Json | undefined {
   return new Reader(true).read(field, draft, "", true);
 }
 
+/** The error of a value with one control, or else those inside it. */
+function errorOf({ path, errors }: Props): string | undefined {
+  const inner = [...errors].filter(([at]) => at.startsWith(`${path}/`));
+  const texts = inner.map(([at, text]) => `${at.slice(path.length + 1)}: ${text}`);
+  return errors.get(path) ?? (texts.join(" ") || undefined);
+}
+
 function Fixed({ label, field, draft, path, errors }: Props) {
   return (
     <div class="field fixed">
@@ -97,8 +104,8 @@ function Fixed({ label, field, draft, path, errors }: Props) {
 }
 
 function Files(props: Props) {
-  const { field, draft, path, errors, changed } = props;
-  const { notes, attributes } = useNotes(props, errors.get(path));
+  const { field, draft, path, changed } = props;
+  const { notes, attributes } = useNotes(props, errorOf(props));
   const isMultiple = field.kind === "list";
   const item = isMultiple ? field.item() : field;
   const drafts = isMultiple ? (draft.items ?? []) : [draft];
@@ -169,11 +176,9 @@ function Rows(props: Props & { columns: Part[]; remover?: (index: number) => Com
 
 /** One control. It also shows the errors inside its value, which have no control of their own. */
 function Single(props: Props) {
-  const { field, draft, path, errors, changed } = props;
+  const { field, draft, path, changed } = props;
   const { kind, schema } = field;
-  const inner = [...errors].filter(([at]) => at.startsWith(`${path}/`));
-  const error =
-    errors.get(path) ?? (inner.map(([at, text]) => `${at.slice(path.length + 1)}: ${text}`).join(" ") || undefined);
+  const error = errorOf(props);
   const { notes, attributes } = useNotes(props, error);
   const isJson = draft.json !== undefined;
   const text = draft.json ?? draft.text ?? "";

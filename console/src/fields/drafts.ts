@@ -109,7 +109,7 @@ export class Reader {
    * With `refusesMasks`, the receiver has no secret that asterisks could stand for.
    */
   constructor(
-    private readonly isPartial: boolean,
+    readonly isPartial: boolean,
     private readonly refusesMasks = false,
   ) {}
 

@@ -5,9 +5,11 @@ import { Refusal } from "../api/calls";
 import { useKept } from "../api/kept";
 import type { Asked, AskedType } from "../components/dialog";
 import { Trouble } from "../components/layout";
+import { withAliases, withoutAliases } from "./aliases";
 import { Control } from "./controls";
 import { documentOf, encode, type Json, jsonText, own, type Values } from "./documents";
 import { type Draft, draftOf, type Errors, pointer, Reader } from "./drafts";
+import { messageOf, notAccepted } from "./refusals";
 import { Field, labelOf, type Part, type Schema } from "./schema";
 
 export interface Variable extends Part {
@@ -107,8 +109,8 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     throw Error(); // It has no message, because the summary below the fields shrinks with each correction.
   };
   const summary = [...errors].map(([path, text]) => {
-    const [, first, ...rest] = path.split("/");
-    const label = variables.find(({ name }) => pointer("", name) === `/${first}`)?.label ?? first;
+    const [, first = "", ...rest] = path.split("/");
+    const label = variables.find(({ name }) => pointer("", name) === `/${first}`)?.label ?? labelOf(first);
     const steps = rest.map((step) => (/^\d+$/.test(step) ? Number(step) + 1 : labelOf(step)));
     return label ? `${[label, ...steps].join(" › ")}: ${text}` : text;
   });
@@ -127,10 +129,12 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       if (document === undefined) return [];
       if (type === "INT" && exceeds64Bits(String(document)))
         reader.errors.set(pointer("", name), `Write a whole number from ${-INT_MAX - 1n} to ${INT_MAX}.`);
-      if (own(entered, name)) return [[name, encode(type, document)]];
+      // Only a whole value reaches its class. A draft is shown again, so it keeps the schema's keys.
+      const sent = reader.isPartial ? document : withAliases(field, document);
+      if (own(entered, name)) return [[name, encode(type, sent)]];
       const value = own(given, name);
       if (!value && !isRequired && !sendsDefaults) return [];
-      return [[name, value && jsonText(documentOf(value)) === jsonText(document) ? value : encode(type, document)]];
+      return [[name, value && jsonText(documentOf(value)) === jsonText(sent) ? value : encode(type, sent)]];
     });
 
   const sendWith = async (reader: Reader, send: Send, entered = edits) => {
@@ -140,8 +144,9 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     try {
       await send(Object.fromEntries(entries));
     } catch (error) {
+      if (error instanceof Refusal && error.code === "unavailable") throw notAccepted(error);
       if (!(error instanceof Refusal) || error.fields.length === 0) throw error;
-      refuse(new Map(error.fields.map(({ path = "", expected }) => [path, `Expected ${expected}.`])));
+      refuse(new Map(error.fields.map((wrong) => [withoutAliases(variables, wrong.path ?? ""), messageOf(wrong)])));
     }
   };
 

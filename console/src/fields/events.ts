@@ -1,11 +1,12 @@
 /** The fields for the content of an event. */
 
-import { call, everyPage, Refusal } from "../api/calls";
+import { call, everyPage } from "../api/calls";
 import { useLoaded } from "../api/hooks";
 import type { VariableValue, WfSpecId } from "../contract";
 import { own } from "./documents";
 import { useEditor, type Variable, variableOf } from "./editor";
 import { schemasOf } from "./inputs";
+import { rethrowForContent } from "./refusals";
 import { parseSchema } from "./schema";
 
 const SCHEMAS_AT_ONCE = 8;
@@ -45,16 +46,15 @@ export function useContent(name?: string, wfSpecId?: WfSpecId) {
   );
   const variables = answer?.key === key ? answer.variables : undefined;
   const editor = useEditor(key, variables ?? [], { offersJson: true });
-  /** The commands accept any content, which could fail the run, so the cluster checks it first. */
+  /** For a workflow that is not strict, the commands accept content that could fail the run, so the cluster checks it first. */
   const submit = async (send: (content?: VariableValue) => Promise<unknown>, receiver = wfSpecId) => {
     await editor.submit(async ({ content }) => {
       try {
         await call("konik.v1.Overview/CheckEvent", { externalEventDefId: { name }, content, wfSpecId: receiver });
+        await send(content);
       } catch (error) {
-        if (error instanceof Refusal) for (const each of error.fields) each.path = `/content${each.path ?? ""}`;
-        throw error;
+        rethrowForContent(error);
       }
-      await send(content);
     });
     editor.reset();
   };

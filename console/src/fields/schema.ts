@@ -12,6 +12,9 @@ export type Bound =
   | `${"min" | "max"}${"imum" | "Length" | "Items"}`
   | `${"exclusive" | "format" | "formatExclusive"}${"Minimum" | "Maximum"}`;
 
+/** A key or an index. */
+export type Step = string | LosslessNumber;
+
 export interface Schema extends Partial<Record<Bound, LosslessNumber | string>> {
   $ref?: string;
   $defs?: Record<string, Schema>;
@@ -39,6 +42,7 @@ export interface Schema extends Partial<Record<Bound, LosslessNumber | string>> 
   "x-labels"?: Record<string, string>;
   "x-masked"?: boolean;
   "x-multiline"?: boolean;
+  "x-read-at"?: Step[];
   "x-total"?: boolean;
 }
 
@@ -139,14 +143,17 @@ export class Field {
   }
 
   /** Whether the value or any part of it has the keyword. */
-  has(keyword: "x-masked" | "x-fixed" | "x-file"): boolean {
+  has(keyword: "x-masked" | "x-fixed" | "x-file" | "x-read-at"): boolean {
     const seen = new Set<unknown>();
     const search = (node: unknown): boolean => {
       if (typeof node !== "object" || node === null || seen.has(node)) return false;
       seen.add(node);
       const { $ref, [keyword]: isSet } = node as Schema;
       return (
-        isSet === true || (typeof $ref === "string" && search(this.target($ref))) || Object.values(node).some(search)
+        isSet === true ||
+        Array.isArray(isSet) ||
+        (typeof $ref === "string" && search(this.target($ref))) ||
+        Object.values(node).some(search)
       );
     };
     return search(this.schema);

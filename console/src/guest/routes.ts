@@ -3,6 +3,7 @@
 import { Refusal } from "../api/calls";
 import type { GuestForm } from "../contract";
 import type { Values } from "../fields/documents";
+import { sentenceOf } from "../fields/refusals";
 
 /** A browser sends a fragment to no server, and puts it into no `Referer`. */
 export const token = location.hash.slice(1).replace(/\W.*/, "");
@@ -29,9 +30,11 @@ async function send(route: string, body?: object): Promise<Response> {
   }).catch(() => undefined);
   if (response?.ok) return response;
   const { code, detail = "", errors = [] }: Problem = (await response?.json().catch(() => ({}))) ?? {};
+  // The cause, such as the name of a task without a worker, is of no use to a guest.
+  if (route === "answer" && code === "unavailable") throw new Refusal(code, "");
   if (!code || response!.status === 429 || response!.status >= 500) throw Error(UNREACHABLE);
-  const fields = errors.map(({ pointer, detail }) => ({ path: pointer, expected: detail.replace(/^expected /, "") }));
-  throw new Refusal(code, `${detail.charAt(0).toUpperCase()}${detail.slice(1)}.`, fields);
+  const fields = errors.map(({ pointer, detail }) => ({ path: pointer, reason: detail }));
+  throw new Refusal(code, sentenceOf(detail), fields);
 }
 
 export async function getForm(): Promise<GuestForm> {

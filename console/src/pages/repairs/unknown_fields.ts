@@ -6,7 +6,7 @@ import type { WfSpec } from "../../contract";
 type Description = string | [string, ...any[]];
 
 interface Class {
-  fields: { name: string; key?: string; type: Description }[];
+  fields: { name: string; key?: string; type: Description; aliases?: unknown[][] }[];
   root?: boolean;
   keeps_extra?: boolean;
   tag?: object;
@@ -37,7 +37,8 @@ export function unknownFields(spec: WfSpec, variable: string, value: unknown): s
     return parts.flatMap(([key, part]) => {
       const field = fields.find((each) => each.key === key || each.name === key);
       if (field) return within(`${path}.${key}`, part, second?.fields?.[field.name] ?? field.type);
-      if (keeps_extra || ["$final", ...Object.keys(tag), ...computed].includes(key)) return [];
+      const isAlias = fields.some(({ aliases = [] }) => aliases.some(([first]) => first === key));
+      if (isAlias || keeps_extra || ["$final", ...Object.keys(tag), ...computed].includes(key)) return [];
       return `${path} has no field "${key}". It has ${fields.map((each) => each.key ?? each.name).join(", ")}.`;
     });
   }

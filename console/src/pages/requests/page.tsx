@@ -12,6 +12,7 @@ import { type JsonObject, parseJson, type Values } from "../../fields/documents"
 import { useEditor } from "../../fields/editor";
 import { FileRoutes, filesAt } from "../../fields/files";
 import { Details, useFormFields } from "../../fields/forms";
+import { rethrowForContent } from "../../fields/refusals";
 import { labelOf, parseSchema } from "../../fields/schema";
 import { Shown, ShownParts } from "../../fields/shown";
 import { link, useQuery } from "../../routes";
@@ -121,9 +122,8 @@ function RequestDialog({ run: { wfSpecName, id }, offer, changed }: Props & { of
   const editor = useEditor(`request/${id!.id}/${offer.name}`, variables, {});
   const send = ({ content }: Values) =>
     call("konik.v1.Runs/SendOwnRequest", { wfSpecName, id, name: offer.name, content }).catch((error: unknown) => {
-      if (error instanceof Refusal) for (const wrong of error.fields) wrong.path = `/content${wrong.path ?? ""}`;
       if (error instanceof Refusal && error.code === "failed_precondition") throw Error("The request has finished.");
-      throw error;
+      rethrowForContent(error);
     });
   return (
     <Dialog

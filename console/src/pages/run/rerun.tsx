@@ -83,7 +83,8 @@ function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
       const value = earlier?.values.get(each.name);
       if (!value) return each;
       if (value.str !== MASK) {
-        kept.set(each.name, value);
+        // A class may be unable to read what it has built, so the run's step checks it, as for `konik rerun`.
+        kept.set(each.name, value.claim || each.field.has("x-read-at") ? { ...value, claim: "built" } : value);
         const hasMasks = JSON.stringify(value).includes(MASK) && each.field.has("x-masked");
         return { ...each, hint: hasMasks ? "Replace the asterisks of its masked fields." : undefined };
       }
