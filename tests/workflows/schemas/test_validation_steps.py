@@ -23,7 +23,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.testing import Cluster
-from tests.earlier_versions import cluster_of_0_8
+from tests.earlier_versions import cluster_of_0_8, unchecked_values
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.python import module_of
 from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, claimed, moved, start
@@ -155,6 +155,80 @@ def test_the_reply_to_a_request_that_a_step_refuses_is_the_refusal():
     assert cluster.request(run, extend, claimed(GOOD)) == 3
     cluster.send(closed, "k", 7)
     assert run.result == 7
+
+
+@pytest.mark.parametrize(("contents", "ends"), [([GOOD, BAD, {**GOOD, "end": 4}], [3, 4]), ([BAD, BAD, GOOD], [3])])
+def test_a_batch_leaves_out_a_refused_event(contents, ends):
+    @workflow
+    def flow() -> list[int]:
+        return [period.end for period in booked.collect("k", up_to=3)]
+
+    cluster = Cluster(flow)
+    for content in contents:
+        cluster.send(Event("booked", dict), "k", claimed(content))
+    run = cluster.start(flow)
+    assert run.result == ends
+    assert str(run.logs).count("An event booked was dropped") == contents.count(BAD)
+
+
+def by_batch() -> list[int]:
+    try:
+        return [period.end for period in booked.collect("k", up_to=3, quiet=DAY, timeout=3 * DAY)]
+    except TimeoutError:
+        return []
+
+
+@pytest.mark.parametrize(("later", "ends"), [([], []), ([GOOD], [3])])
+def test_a_batch_of_refused_events_is_collected_again_until_its_timeout(later, ends):
+    cluster = Cluster(flow := flow_of(by_batch))
+    run = cluster.start(flow)
+    cluster.send(Event("booked", dict), "k", claimed(BAD))
+    cluster.skip(1.5 * DAY)
+    for content in later:
+        cluster.send(Event("booked", dict), "k", content)
+    cluster.skip(1.6 * DAY)
+    assert run.result == ends
+
+
+def test_a_batch_has_a_step_only_for_the_events_that_nobody_has_validated():
+    cluster = Cluster(flow := flow_of(by_batch))
+    cluster.pause_queue("flow-validate-events-booked")
+    for content in (GOOD, claimed(BAD), Period(1, 4)):
+        cluster.send(booked, "k", content)
+    run = cluster.start(flow)
+    assert run.result == [3, 4] and str(run.logs).count("was dropped") == 1
+
+
+@pytest.mark.parametrize("content", [GOOD, claimed(GOOD)])
+def test_an_abort_loses_no_event_of_a_batch(content):
+    @task
+    def book(periods: list[Period]) -> int:
+        return len(periods)
+
+    @workflow
+    def flow() -> int:
+        return book(booked.collect("k", up_to=3, quiet=DAY))
+
+    cluster = Cluster(flow)
+    aborted = cluster.start(flow)
+    cluster.send(booked, "k", content)
+    cluster.abort(aborted)
+    run = cluster.start(flow)
+    cluster.skip(2 * DAY)
+    assert run.result == 1
+
+
+def test_an_answer_that_is_older_than_the_code_of_its_class_is_asked_for_again():
+    with unchecked_values():
+        cluster = Cluster(old := workflow(name="flow")(by_answer))
+    run = cluster.start(old)
+    cluster.pause(run)
+    answer(cluster, BAD)
+    assert cluster.deploy(flow_of(by_answer), migrate=True).moved
+    cluster.resume(run)
+    assert "it ends before it starts" in cluster.forms()[0].notes
+    answer(cluster, GOOD)
+    assert run.result == 3
 
 
 closed = Event("closed", int)

@@ -17,6 +17,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import generic
 from konik.sdk.language.primitives import Event, Request
 from konik.sdk.language.validation import Arrival
 from konik.sdk.values import rules
@@ -90,6 +91,33 @@ def first_valid(take: Callable[[], Operand], event: Event[Any], node: ast.AST, t
         take_next()
     to.emit(ir.While(tree.Compare("is", is_valid, False), body))
     return Computed(held, event.content)
+
+
+def drop_refused(batch: ir.Variable, unchecked: ir.Variable, event: Event[Any], node: ast.AST, to: Translator) -> None:
+    """Validates the events of a batch that are at the `unchecked` positions, and removes those that are refused.
+
+    One step validates the whole batch, unless its class has built some events already or refuses one.
+    """
+    listed = generic(list, event.content)
+    with to.collecting(is_conditional=True) as whole:
+        built = tasks.validated(Computed(batch, listed), listed, Arrival.EVENTS, event.name, node, to)
+        to.assign(batch, to.code(built, node))
+        to.emit(tree.Do(ir.method(unchecked, "clear")))
+    attempt = ir.Try(whole, [ir.Handler([to.exception_name(ValueError, node)], None, [])])
+    to.emit(ir.If(tree.Compare("==", ir.call("len", unchecked), ir.call("len", batch)), [attempt], []))
+
+    position = to.temporary(int)
+    item = tree.Item(batch, position)
+    with to.collecting(is_conditional=True) as body:
+        to.assign(position, ir.method(unchecked, "pop"))
+        with to.collecting() as single:
+            built = tasks.validated(Computed(item, event.content), event.content, Arrival.EVENT, event.name, node, to)
+            to.masking.on_mutation(batch, code := to.code(built, node))
+            to.emit(tree.Assign(item, code))
+        dropping = _dropping(event, node, to)
+        dropping.body.append(tree.Do(ir.method(batch, "pop", position)))
+        to.emit(ir.Try(single, [dropping]))
+    to.emit(ir.While(unchecked, body))
 
 
 def is_output_validated() -> tree.Expression:
