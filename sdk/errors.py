@@ -334,9 +334,18 @@ class DeadlineExceeded(RequestError):
 
 
 class Unavailable(RequestError):
-    """No server was reachable, or none had a leader, before the deadline. A command may have taken effect."""
+    """No server was reachable, or none had a leader, before the deadline. A command may have taken effect.
+
+    It is also raised, at once and without any effect, if a value needs its class's verdict and no worker can give it.
+    """
 
     hint = "check that the servers run and that a majority of them can see each other (`konik status`)"
+
+
+class ValidatorUnavailable(Unavailable):
+    """A value needs the verdict of its class, and no worker has given it. The command has had no effect."""
+
+    hint = "send it again when a worker runs"
 
 
 class ClientClosed(Unavailable):

@@ -93,6 +93,7 @@ class Refused(Exception):
         super().__init__(result.code.name, result.message)
         self.code, self.message = result.code, result.message
         self.fields = fields_of(result.code, result.body)
+        self.retry_ms = result.retry_ms
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:

@@ -367,7 +367,8 @@ def client_errors(method: str) -> Generator[None]:
     try:
         yield
     except Refused as refusal:
-        raise from_status(method, grpc.StatusCode[refusal.code.name], refusal.message, fields=refusal.fields) from None
+        code = grpc.StatusCode[refusal.code.name]
+        raise from_status(method, code, refusal.message, refusal.retry_ms / 1000 or None, refusal.fields) from None
 
 
 def outside_event_loop[T](function: Callable[[], T]) -> T:

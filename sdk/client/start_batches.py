@@ -31,6 +31,7 @@ from konik.sdk.errors import (
     Unauthenticated,
     Unavailable,
     Unimplemented,
+    ValidatorUnavailable,
     WorkflowError,
 )
 from konik.sdk.ids import wf_run_id_text
@@ -68,7 +69,7 @@ _NOT_ADMITTED: Final = (
 """This try has had no effect, but the node has not looked for an earlier one."""
 
 _TRANSIENT: Final = (Throttled, Unavailable, DeadlineExceeded)
-_HOPELESS: Final = (NotFound, PermissionDenied, Unauthenticated, Unimplemented, ClientClosed)
+_HOPELESS: Final = (NotFound, PermissionDenied, Unauthenticated, Unimplemented, ClientClosed, ValidatorUnavailable)
 """The remaining starts would fail in the same way, so they are not sent."""
 
 

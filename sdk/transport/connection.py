@@ -306,7 +306,7 @@ class Connection:
                 outcome = replace(outcome, code=grpc.StatusCode.UNAVAILABLE, message=message)
             # A long poll that reaches its deadline is no sign of a failed server.
             has_waited = name.startswith("Await") and outcome.code is grpc.StatusCode.DEADLINE_EXCEEDED
-            if outcome.code in ELSEWHERE and not has_waited:
+            if outcome.needs_other_server and not has_waited:
                 self._servers.failed(server, outcome.at)
         else:
             self._servers.answered(server)

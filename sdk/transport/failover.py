@@ -16,7 +16,7 @@ from typing import NamedTuple, Never
 import grpc
 
 from konik.sdk.errors import AddressError
-from konik.sdk.transport.statuses import from_status
+from konik.sdk.transport.statuses import from_status, lacks_validator
 
 BACKOFF_FIRST_S = 0.05
 BACKOFF_FACTOR = 2.0
@@ -70,6 +70,11 @@ class FailedTry:
     """Whether a node sent the status. Otherwise gRPC or the client produced it, for example at a timeout."""
     fields: dict[str, str] | None = None
     """See `InvalidArgument.fields`."""
+
+    @property
+    def needs_other_server(self) -> bool:
+        """A node that lacks a worker for a value has asked the other nodes already."""
+        return self.code in ELSEWHERE and not lacks_validator(self.code, self.retry_after_s)
 
 
 class Servers:
@@ -169,7 +174,7 @@ def attempts(
             message = f"timed out after {timeout_s:g} s; the last answer was: {last_answer}"
         if failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and failure.retry_after_s is not None:
             pause = failure.retry_after_s
-        elif repeatable and failure.code in ELSEWHERE:
+        elif repeatable and failure.needs_other_server:
             turn += 1
             pause = next(waits) if turn % len(order) == 0 else 0.0
         else:

@@ -20,6 +20,7 @@ from konik.sdk.errors import (
     Unauthenticated,
     Unavailable,
     Unimplemented,
+    ValidatorUnavailable,
 )
 from konik.sdk.names import ANONYMOUS
 
@@ -62,12 +63,19 @@ def from_status(
     """
     if code is grpc.StatusCode.RESOURCE_EXHAUSTED and retry_after_s is not None:
         return Throttled(request, code, message)
+    if lacks_validator(code, retry_after_s):
+        return ValidatorUnavailable(request, code, message)
     if code is grpc.StatusCode.UNIMPLEMENTED and message.endswith(_UNKNOWN_METHOD):
         message = f"the cluster does not support {request}. This SDK needs Konik 0.8 or later on every node"
     error = BY_STATUS.get(code, RequestError)(request, code, message)
     if fields and isinstance(error, InvalidArgument):
         error.fields = fields
     return error
+
+
+def lacks_validator(code: grpc.StatusCode, retry_after_s: float | None) -> bool:
+    """Returns whether a healthy node has found no worker for a value. No other outage names a delay."""
+    return code is grpc.StatusCode.UNAVAILABLE and retry_after_s is not None
 
 
 def denied_to(caller: str, denial: str) -> str:

@@ -40,6 +40,13 @@ def test_every_server_is_asked_once_before_the_first_pause() -> None:
     assert policy.send(None) == Try("a", 20.0)
 
 
+def test_a_missing_validator_is_raised_at_once() -> None:
+    policy = plan(["a", "b", "c"])
+    next(policy)
+    with pytest.raises(Unavailable, match=r"said so .*when a worker runs"):
+        policy.send(failure(103.0, retry_after_s=5.0))
+
+
 def test_pauses_grow_from_lap_to_lap_up_to_a_limit() -> None:
     waits = list(islice(backoffs(random.Random(3)), 12))
     assert BACKOFF_FIRST_S / 2 <= waits[0] <= BACKOFF_FIRST_S
