@@ -25,8 +25,14 @@ METHODS = {
 _SOLD_OUT = ["SoldOut", "Failure", "Exception"]
 
 
+class Built(dict):
+    """An object whose sender claims that its class has built it. No node asks about it, but a run's step does."""
+
+
 def value(given):
     """Returns a Python value as a VariableValue."""
+    if isinstance(given, Built):
+        return value(dict(given)) | {"claim": "built"}
     if isinstance(given, dict | list):
         return {"json_obj" if isinstance(given, dict) else "json_arr": json.dumps(given)}
     return {type(given).__name__: given}

@@ -22,6 +22,7 @@ from konik.sdk import (
     Calendar,
     Event,
     Masked,
+    Unavailable,
     Webhook,
     Words,
     Worker,
@@ -35,7 +36,7 @@ from konik.sdk import (
     wait_until,
     workflow,
 )
-from tests.releases.api import SECONDS_MAX, Api
+from tests.releases.api import SECONDS_MAX, Api, Built
 from tests.releases.applications.support import TENANT, WEBHOOK_SECRET, assert_equal, until
 
 
@@ -200,20 +201,32 @@ async def _waiting_validations(client):
     return sorted(id["wf_run_id"]["id"] for ids in found for id in ids)
 
 
+async def _needing_validation(client):
+    """An answer that its class has built has no step."""
+    with _api(client) as api:
+        (form,) = api.results("ListUserTaskRuns", wf_run_id={"id": "answer"})
+    is_built = "claim" in form["results"]["end"]
+    return sorted(id for id in VALIDATED if id != "answer" or not is_built)
+
+
 async def start(client):
     await client.deploy(by_input, by_event, by_answer, by_interrupt, buying, onboarding, greeting, invoicing)
 
-    # A value from a deployer's SDK skips the step, so these arrive as they do from another language.
+    # A value from a deployer's SDK skips the step, so these arrive as they do from any other sender's.
     for id in ("event", "bad-event", "answer", "interrupt"):
         await client.start(VALIDATED[id].options(id=id))
     with _api(client) as api:
-        api.run(by_input.name, "input", period=GOOD)
-        api.correlate("event", moved.name, GOOD)
-        api.correlate("bad-event", moved.name, BAD)
-        api.send("interrupt", extended.name, GOOD)
+        api.run(by_input.name, "input", period=Built(GOOD))
+        api.correlate("event", moved.name, Built(GOOD))
+        api.correlate("bad-event", moved.name, Built(BAD))
+        api.send("interrupt", extended.name, Built(GOOD))
     (form,) = await client.forms("answer")
-    await client.answer("answer", GOOD, "ada", id=form.id)
-    await until(lambda: _waiting_validations(client), lambda ids: ids == sorted(VALIDATED))
+    try:
+        await client.answer("answer", GOOD, "ada", id=form.id)
+    except Unavailable:  # After 0.8.0, an answer is accepted only with its class's verdict.
+        await client.answer("answer", Period(**GOOD), "ada", id=form.id)
+    expected = await _needing_validation(client)
+    await until(lambda: _waiting_validations(client), lambda ids: ids == expected)
 
     bought = await client.start(buying.options(id="delivered"), "delivered")
     await client.start(buying.options(id="unpaid"), "unpaid")
@@ -247,7 +260,7 @@ async def finish(client):
 
 
 async def _finish_validations(client):
-    assert_equal(await _waiting_validations(client), sorted(VALIDATED))
+    assert_equal(await _waiting_validations(client), await _needing_validation(client))
     async with Worker(client, VALIDATIONS):
         await until(lambda: _waiting_validations(client), lambda ids: not ids)
         await client.send(moved, "bad-event", Period(1, 7))
