@@ -31,7 +31,7 @@ from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedules import Overlap, Repeated, Timing
 from konik.sdk.resources.starts import IfExists, WithOptions, start_one, start_options
-from konik.sdk.values import rules
+from konik.sdk.values import sending
 lazy from konik.sdk.compiler.compiled import Compiled, compiled
 lazy from konik.sdk.registration.workflows import register_workflows
 lazy from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -195,7 +195,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         signature, hints = self._signature, self._hints
         given = signature.bind(*args, **kwargs).arguments
         variables = {
-            name: rules.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
+            name: sending.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
             for name, value in given.items()
         }
         return RunWfRequest(wf_spec_name=self.name, variables=variables)

@@ -19,7 +19,7 @@ from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.programs.notes import BLANK, UNREAD, Note
 from konik.api.programs.steps.fields import ANNOTATIONS
 from konik.sdk import Failure
-from konik.sdk.compiler.codegen import notes
+from konik.sdk.compiler.codegen import final_marks, notes
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.registration import standalone
 from konik.sdk.registration import workflows as registration
@@ -142,6 +142,7 @@ def unchecked_values(unread=()):
 
     with (
         patch.object(notes, "_notes", lax),
+        patch.object(final_marks, "encoding", lambda *_: None),
         unasked_classes(),
         patch.object(rules, "needing_python", lambda annotation: ()),
         patch.object(tasks, "ambiguity", lambda annotation: None),

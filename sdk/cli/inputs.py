@@ -14,6 +14,7 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.json_schema import Schema, has_keyword
+from konik.api.programs.notes import Notes
 from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.markers import places_in, places_of_event, require_markers
@@ -23,7 +24,7 @@ from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.registration.contracts import event_type
 from konik.sdk.registration.specs import latest_version, readable
-from konik.sdk.resources.input_types import InputType, LocalFile
+from konik.sdk.resources.input_types import InputType, LocalFile, asking_in
 from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
@@ -254,5 +255,6 @@ async def _readable_spec(client: Client, receiver: WfSpecId | str) -> WfSpec | N
 def _event_type(spec: WfSpec, event: str) -> InputType | None:
     """A `Stored` or `Sealed` content is marked in the text, as for `konik send`, which converts nothing."""
     described = event_type(spec, event)
-    found = InputType(described, allows_unknown_fields=True)
+    asking = asking_in(Notes.of(json.loads(spec.module or "{}")), "event", event)
+    found = InputType(described, allows_unknown_fields=True, asking=asking)
     return found if found.enclosed is None and described.type != UNKNOWN else None

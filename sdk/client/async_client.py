@@ -75,7 +75,7 @@ from konik.sdk.resources.searches import RunFilters, Status, matching_ids, searc
 from konik.sdk.resources.starts import WithOptions, for_start, set_id, start_one, start_run
 from konik.sdk.transport import stream_calls
 from konik.sdk.transport.connection import TIMEOUT_S, Connection
-from konik.sdk.values import rules
+from konik.sdk.values import sending
 from konik.sdk.values.conversion import for_unknown_type
 from konik.sdk.workflow_function import WorkflowFunction
 lazy from konik.sdk.transport.tokens import Token
@@ -524,7 +524,7 @@ class Client(Connection):
         require_event(event)
         text = key_text(event, key)
         value = await owners.for_key(
-            self, event.name, text, lambda: rules.sent(content, event.content, f"the event {event.name}")
+            self, event.name, text, lambda: sending.sent(content, event.content, f"the event {event.name}")
         )
         await self.put_correlated_event(text, event.name, value, guid=id, needs_receiver=needs_receiver)
 
@@ -546,7 +546,7 @@ class Client(Connection):
         content = content_for(event, content)
         require_event(event)
         id = run if isinstance(run, str) else run.id
-        value = await owners.for_run(self, id, lambda: rules.sent(content, event.content, f"the event {event.name}"))
+        value = await owners.for_run(self, id, lambda: sending.sent(content, event.content, f"the event {event.name}"))
         await self.put_external_event(id, event.name, value, needs_receiver=needs_receiver)
 
     async def forms(

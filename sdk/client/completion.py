@@ -15,10 +15,12 @@ from konik.sdk.language.completion import CompleteLater, parse_token, traits_of
 from konik.sdk.language.sealed_errors import has_envelope
 from konik.sdk.resources import owners
 from konik.sdk.resources.failures import message_of
-from konik.sdk.values import losses
+from konik.sdk.values import losses, rules
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.conversion import from_value, with_classes
 from konik.sdk.values.envelopes import envelopes_in, opened
+from konik.sdk.values.narrowing import class_of
+from konik.sdk.values.records import is_record
 from konik.sdk.values.schema import holds_envelope
 lazy from konik.sdk.language.tasks import Task
 lazy from konik.sdk.transport.interfaces import ApiClient
@@ -72,5 +74,7 @@ def request(token: str, result: object, task: Task[Any] | None) -> CompleteTaskR
                 from_value(report.output, task.returns)
             except ValueConversionError as error:
                 raise ValueConversionError(f"the result of {task.name}: {error}") from None
+            if is_record(class_of(result)) and (claim := rules.claim_of(declared)):
+                report.output.claim = claim
     report.task_run_id.CopyFrom(id)
     return CompleteTaskRequest(report=report, signature=signature)

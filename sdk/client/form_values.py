@@ -1,11 +1,6 @@
-"""Converts the fields of a form to the JSON that its schema describes, and back, for callers without its class.
-
-A string that misses its field's pattern is refused here, as it was typed, because the cluster checks no patterns. A
-pattern that Python cannot interpret is skipped.
-"""
+"""Converts the fields of a form to the JSON that its schema describes, and back, for callers without its class."""
 
 import json
-import re
 from base64 import b64decode, b64encode
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -20,7 +15,6 @@ from konik.api.programs.json_schema import Schema, has_keyword, parts_of
 from konik.sdk.client.marked_places import is_enclosed
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.resources.input_types import LocalFile
-from konik.sdk.resources.masked_values import MASK
 from konik.sdk.values.codec import times
 from konik.sdk.values.codec.enclosure import marking_of_envelope
 from konik.sdk.values.codec.messages import document_of
@@ -30,8 +24,6 @@ from konik.sdk.values.narrowing import is_dict, is_list
 
 _ENVELOPE: Final = "x-envelope"
 _FILE: Final = "x-file"
-_RUST_SYNTAX: Final = re.compile(r"\[[^]]*(\[|&&|--|~~|\|\|)|\\[<>]|\\b\{")
-"""Nested sets, operations on sets and word boundaries, which `re` compiles with another meaning than pydantic."""
 
 
 def as_json(value: VariableValue) -> Document:
@@ -120,40 +112,6 @@ def _choices(root: Schema, schema: Schema) -> Iterator[Schema]:
         return
     for part in parts_of(root, schema):
         yield from _choices(root, part)
-
-
-def missed_patterns(schema: str, results: Mapping[str, VariableValue]) -> dict[str, str]:
-    """Returns `InvalidArgument.fields` for the strings that miss their patterns. The cluster runs no patterns."""
-    root: Schema = json.loads(schema or "{}")
-    return dict(_missed(root, root, fields_as_json(results, []), ""))
-
-
-def _missed(root: Schema, schema: Schema, document: Document, path: str) -> Iterator[tuple[str, str]]:
-    if document == schema.get("default") or (document == MASK.str and has_keyword(root, schema, "x-masked")):
-        return
-    if "$ref" in schema or "anyOf" in schema:
-        members = [each for each in parts_of(root, schema) if each.get("type") != "null"]
-        if len(members) == 1:  # Only the decoder can choose among several.
-            yield from _missed(root, members[0], document, path)
-    elif isinstance(document, str):
-        # The cluster checks a decimal, and reads more spellings than its pattern has.
-        if "pattern" in schema and schema.get("format") != "decimal" and _misses(schema["pattern"], document):
-            yield path, f"text that matches {schema['pattern']}"
-    else:
-        hides_keys = "additionalProperties" in schema and has_keyword(root, root, "x-masked")
-        for key, of, each in _members(schema, document):
-            name = "*" if hides_keys else str(key).replace("~", "~0").replace("/", "~1")
-            yield from _missed(root, of, each, f"{path}/{name}") if of else ()
-
-
-def _misses(pattern: str, text: str) -> bool:
-    """pydantic's patterns are Rust's. Where Python would read one differently, the text passes."""
-    if _RUST_SYNTAX.search(pattern) or (not text.isascii() and re.search(r"\\[wWbB]", pattern)):
-        return False
-    try:
-        return re.search(pattern, text) is None
-    except re.error:
-        return False
 
 
 def _members(schema: Schema, document: Document) -> Iterator[tuple[object, Schema | None, Document]]:

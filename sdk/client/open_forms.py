@@ -202,7 +202,6 @@ async def complete(client: ApiClient, id: FormId, form: object, user: str) -> No
     if is_dict(form):
         described = Asked.of(await get_for(client, id, user))
         results = await results_of(client, id, form, described)
-        check_patterns(described.task, described.schema, results)
         await submit(client, id, results, user, is_strict=True)
         return
     asked = None
@@ -255,15 +254,6 @@ def _of_dict(values: dict[Any, object], asked: Asked) -> dict[str, VariableValue
     if exposed := form_values.exposed_fields(asked.schema, results):
         raise _invalid(f"a dict cannot fill in the Stored or Sealed part of {exposed[0]}; pass the form's record")
     return results
-
-
-def check_patterns(form: UserTaskRun, schema: str, results: dict[str, VariableValue]) -> None:
-    """Raises InvalidArgument if the answer to an open form, with the saved fields that it lacks, misses a pattern."""
-    if form.status in OPEN and (missed := form_values.missed_patterns(schema, {**form.results, **results})):
-        listed = "; ".join(f"{path} must be {expected}" for path, expected in missed.items())
-        error = _invalid(f"the answer does not fit the form {form.user_task_def_id.name}: {listed}")
-        error.fields = missed
-        raise error
 
 
 async def submit(

@@ -8,7 +8,7 @@ import grpc
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import InvalidArgument, ValueConversionError, WorkflowError
-from konik.sdk.values import losses, rules
+from konik.sdk.values import losses, rules, sending
 from konik.sdk.values.conversion import from_value, require_readable
 from konik.sdk.values.schema import holds_envelope
 from konik.sdk.values.typedefs import task_type
@@ -37,6 +37,7 @@ class ArgumentType:
         """
         if is_default:  # Python does not check a default, and the function fills in its own.
             return losses.sent(value, self._annotation, self._subject)
+        value = sending.as_instance(value, self._annotation)
         message = losses.sent(value, self._annotation, self._subject)
         if isinstance(value, VariableValue) or (
             type(value) is self._annotation and self._annotation in losses.JSON_SCALARS
@@ -50,7 +51,7 @@ class ArgumentType:
                 from_value(message, self._annotation)
         except ValueConversionError as error:
             raise ValueConversionError(f"{self._subject}: {error}") from None
-        if claim := rules.claim_of(self._annotation):
+        if claim := sending.claim_for(value, self._annotation):
             message.claim = claim
         return message
 

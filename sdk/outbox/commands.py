@@ -36,7 +36,7 @@ from konik.sdk.outbox.rows import LIMIT_PREFIX, NAME_CHARACTERS_MAX, Kind
 from konik.sdk.resources.schedules import Repeated
 from konik.sdk.resources.starts import WithOptions
 from konik.sdk.transport.sizes import LARGE_REQUEST_BYTES_MAX, LARGE_VALUE_BYTES_MAX, too_large
-from konik.sdk.values import rules, transfers
+from konik.sdk.values import sending, transfers
 from konik.sdk.values.conversion import require_readable, to_value
 from konik.sdk.workflow_function import WorkflowFunction
 
@@ -197,7 +197,7 @@ class Send(Command[PutCorrelatedEventRequest]):
     @override
     def _request(self) -> PutCorrelatedEventRequest:
         name = ExternalEventDefId(name=self._event.name)
-        content = rules.sent(self._content, self._event.content, f"the event {self._event.name}")
+        content = sending.sent(self._content, self._event.content, f"the event {self._event.name}")
         request = PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
         request.needs_receiver = self._needs_receiver
         _check_limits({"the event's content": content}, request.ByteSize() - content.ByteSize())

@@ -56,6 +56,7 @@ from konik.sdk.values.type_tree import (
     walk,
     without_none,
 )
+lazy from konik.api.programs.notes import VARIABLE, Asking, Notes
 
 _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
     "none": ("null", (type(None),)),
@@ -122,8 +123,10 @@ class LocalFile:
 class InputType:
     """The Python type of one input of a workflow."""
 
-    def __init__(self, described: Described, *, allows_unknown_fields: bool = False) -> None:
+    def __init__(self, described: Described, *, allows_unknown_fields: bool = False, asking: str = "") -> None:
+        """`asking` is the `Asking` of the input, if a node can get the verdict of its class."""
         self._type, self._classes = described.type, described.classes
+        self.asking = asking
         self._allows_unknown_fields = allows_unknown_fields
 
     @property
@@ -152,9 +155,25 @@ class InputType:
         return reader.read(name, document, self._type), reader.problems
 
     def read_argument(self, name: str, document: object) -> tuple[Any, list[str]]:
-        """Like `read`, but "@PATH" in the place of a `File` becomes a LocalFile."""
+        """Like `read`, but "@PATH" in the place of a `File` becomes a LocalFile.
+
+        If a node can ask the value's class, a part that does not fit stays as it is, and is no problem.
+        """
         reader = _ArgumentReader(self._classes, self._allows_unknown_fields)
-        return reader.read(name, document, self._type), reader.problems
+        read = reader.read(name, document, self._type)
+        if not self._is_left_to_class:
+            return read, reader.problems
+        if self.asking == Asking.ALWAYS:
+            return read, []
+        # Such a class reads no other keys, and would silently ignore a misspelt field.
+        return read, [problem for problem in reader.problems if problem in reader.wrong_keys]
+
+    @property
+    def _is_left_to_class(self) -> bool:
+        """A part that was meant to be `Stored` or `Sealed` must not reach the cluster in a value that does not fit."""
+        parts = Described.within(self._type, self._classes)
+        types = [self._type, *(field.type for record in parts.classes.values() for field in record.fields)]
+        return bool(self.asking) and not any(isinstance(part, Marked) for type in types for part in walk(type))
 
     @property
     def has_files(self) -> bool:
@@ -180,18 +199,28 @@ class InputType:
 
 def input_types(module: str) -> dict[str, InputType]:
     """Returns the types of a WfSpec's inputs by name. A WfSpec without a module has none."""
-    return _types_under("variables", module)
+    return _types_under("variables", "input", module)
 
 
 def variable_types(module: str) -> dict[str, InputType]:
     """Like `input_types`, with the other variables whose types the compiler knows."""
-    return _types_under(LOCALS, module) | input_types(module)
+    return _types_under(LOCALS, VARIABLE, module) | input_types(module)
 
 
-def _types_under(key: str, module: str) -> dict[str, InputType]:
+def asking_in(notes: Notes, kind: str, name: str) -> str:
+    """Returns the `asking` of an InputType."""
+    check = notes.on_value(kind, name).class_check
+    return str(check["asking"]) if is_dict(check) else ""
+
+
+def _types_under(key: str, kind: str, module: str) -> dict[str, InputType]:
     parts = json.loads(module or "{}")
     types = ModuleTypes(parts.get("classes", {}))
-    return {name: InputType(Described(types.parse(each), types.classes)) for name, each in parts.get(key, {}).items()}
+    notes = Notes.of(parts)
+    return {
+        name: InputType(Described(types.parse(type), types.classes), asking=asking_in(notes, kind, name))
+        for name, type in parts.get(key, {}).items()
+    }
 
 
 def _part(type: Type, fields: Sequence[str], classes: Classes) -> Type:
@@ -244,6 +273,8 @@ class _Reader:
         self._records: tuple[Record, ...] = ()
         """The classes of the records that enclose the current part."""
         self.problems: list[str] = []
+        self.wrong_keys: list[str] = []
+        """The problems about an unknown or a missing field, for any member of a union that was tried."""
 
     def read(self, path: str, document: Any, type: Type) -> Any:
         if self._records and document == MASK.str:
@@ -405,12 +436,14 @@ class _Reader:
         if not is_dict(document):
             self._mismatch(path, document, "a JSON object")
             return document
+        known = len(self.problems)
         for key in document:
             if key not in types and key not in ignored and not self._allows_unknown_fields:
                 similar = difflib.get_close_matches(str(key), types, n=1)
                 hint = f"did you mean {similar[0]!r}?" if similar else f"it has {', '.join(types)}"
                 self.problems.append(f"{path} has no field {key!r}; {hint}")
         self.problems += [f"{path} lacks the field {key!r}" for key in required if key not in document]
+        self.wrong_keys += self.problems[known:]
         return {key: self.read(f"{path}.{key}", each, types.get(key, "any")) for key, each in document.items()}
 
 

@@ -31,7 +31,7 @@ from konik.sdk.language.primitives import Request
 from konik.sdk.resources import masked_values, owners, repetitions
 from konik.sdk.resources.failures import Namespace, cause_of, handler_failed
 from konik.sdk.resources.machine_version import require_konik
-from konik.sdk.values import rules
+from konik.sdk.values import sending
 lazy from konik.sdk.language.primitives import WorkflowEvent
 lazy from konik.sdk.transport.interfaces import ApiClient
 
@@ -94,7 +94,7 @@ def put_request[T](run: WfRunId, request: Request[T, Any], content: T, id: str |
         wf_run_id=run,
         external_event_def_id=ExternalEventDefId(name=request.name),
         guid=None if id is None else id_text(id),
-        content=rules.sent(content, request.content, f"the request {request.name}"),
+        content=sending.sent(content, request.content, f"the request {request.name}"),
     )
 
 

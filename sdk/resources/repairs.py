@@ -27,9 +27,10 @@ from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.schedule_ids import is_hidden
 from konik.sdk.resources.searches import pages
 from konik.sdk.resources.unchanged_inputs import keep_envelopes
-from konik.sdk.values import losses
+from konik.sdk.values import losses, rules, sending
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import is_record
 from konik.sdk.values.schema import holds_envelope
 lazy from konik.api.programs import walker
@@ -77,15 +78,25 @@ def assignment(values: Mapping[str, object], types: Mapping[str, Any], accept: I
     if not values:
         raise WorkflowError("name a variable to set, as in set(total=3500)")
     action = RepairAction(assign=RepairAction.Assign(accept=accept))
-    for name, value in values.items():
+    for name, given in values.items():
+        declared = types.get(name, object)
+        value = sending.as_instance(given, declared)
         try:
-            action.assign.variables[name].CopyFrom(to_value(value, types.get(name, object)))
+            action.assign.variables[name].CopyFrom(_assigned(value, declared))
         except ValueConversionError as error:
             raise ValueConversionError(f"variable {name!r}: {error}") from error
         is_plain = isinstance(value, bool | int | float | str | list | dict | tuple | datetime | NoneType)
         if not is_plain or any(envelopes_in(action.assign.variables[name])):
             action.assign.typed.append(name)
     return action
+
+
+def _assigned(value: object, declared: Any) -> VariableValue:
+    """No step validates an assigned value, so a node asks a worker about any other than a record of its class."""
+    message = to_value(value, declared)
+    if is_record(class_of(value)) and (claim := rules.claim_of(declared)):
+        message.claim = rules.VALIDATED if rules.is_as_built(value, declared, "the value") else claim
+    return message
 
 
 def require_fit(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, Any]) -> None:

@@ -37,7 +37,8 @@ def keep(request: ScheduleWfRequest, stored: Iterable[ScheduledWfRun], function:
         # The id ignores which fields are unset, so the request may change that. `repr` also compares the keys' order.
         sets_others = value.unset != request.variables[name].unset and repr(old) == repr(new)
         is_same_struct = value.HasField("struct") and old == new
-        if not (is_hidden(value) or is_same_struct or sets_others):
+        is_built_by_worker = value.claim and not request.variables[name].claim  # Its id comes from what was sent.
+        if not (is_hidden(value) or is_same_struct or sets_others or is_built_by_worker):
             request.variables[name].CopyFrom(value)
             _remove_types(request.variables[name])
 

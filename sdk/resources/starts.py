@@ -28,7 +28,7 @@ from konik.sdk.names import is_a_name
 from konik.sdk.resources import owners, repetitions
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
-from konik.sdk.values import rules
+from konik.sdk.values import sending
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 lazy from konik.sdk.language.primitives import Event
@@ -255,7 +255,7 @@ class WithOptions(Generic[P, R]):  # noqa: UP046
         options.MergeFrom(self._options)
         extended = WithOptions[P, R](self.workflow, self._request, options)
         extended._event = event, content
-        convert = partial(rules.sent, content, event.content, f"the event {event.name}")
+        convert = partial(sending.sent, content, event.content, f"the event {event.name}")
         try:
             options.event_content.CopyFrom(without_transfers(convert))
         except NeedsTransfer:

@@ -6,7 +6,6 @@ from enum import Enum
 from typing import Any, overload
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import VALIDATED
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
@@ -19,6 +18,7 @@ from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged
 from konik.sdk.values.codec.trust import TRUST, Trust
 from konik.sdk.values.narrowing import class_of, is_plain_dict
 from konik.sdk.values.records import is_record
+lazy from konik.api.programs.notes import VALIDATED
 
 
 def to_value(value: object, declared: Any = ...) -> VariableValue:

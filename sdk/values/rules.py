@@ -9,10 +9,8 @@ from types import NoneType
 from typing import Annotated, Any, Final
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import BUILT, PLAIN, Asking
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values import losses
 from konik.sdk.values.annotations import is_alias, is_secret_class, is_union, resolved, substituted, type_bindings
 from konik.sdk.values.codec.classes import FINAL_KEY
 from konik.sdk.values.codec.compiler import shape_of
@@ -21,6 +19,7 @@ from konik.sdk.values.codec.trust import TRUST, Trust
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import field_types, hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
+lazy from konik.api.programs.notes import BUILT, PLAIN, Asking
 lazy from konik.sdk.values import askings, constraints
 lazy from konik.sdk.values.notes import NoteReader
 
@@ -63,15 +62,6 @@ def needing_python(annotation: Any) -> tuple[str, ...]:
 def asking_of(annotation: Any) -> Asking | None:
     """Says which values need the verdict of their class. It is None if the cluster's is always enough."""
     return askings.chosen(annotation, has_code=bool(needing_python(annotation)))
-
-
-def sent(value: object, declared: Any, subject: str) -> VariableValue:
-    """Converts a value for a run, which then needs no worker to validate it. Raises ValueConversionError."""
-    is_valid = is_as_built(value, declared, subject)
-    message = losses.sent(value, declared, subject)
-    if claim := VALIDATED if is_valid else "" if isinstance(value, VariableValue) else claim_of(declared):
-        message.claim = claim
-    return message
 
 
 def claim_of(declared: Any) -> str:

@@ -73,7 +73,6 @@ def answer(
         name = asked.task.user_task_def_id.name
         if missing := [each.name for each in _fields(asked) if each.required and each.name not in shown | results]:
             raise UsageError(f"{name} also requires {', '.join(missing)}: write {missing[0]}=VALUE")
-        open_forms.check_patterns(asked.task, await _schema_of(client, asked), results)
         await open_forms.submit(client, id, results, user or await _default_user(client, asked))
         await require_accepted(client, id, user)
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import tree, walker
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.validation import AutomaticValidation
+from konik.sdk.language.validation import Arrival, AutomaticValidation
 from konik.sdk.logs import logger
 from konik.sdk.registration.specs import nodes_of, programs_of, version_text
 from konik.sdk.values.notes import NoteReader
@@ -52,11 +52,14 @@ def place_of(definition: Any) -> str:
 def _warn_of_validators(new: Compiled) -> None:
     steps = {node.task.task_def_id.name: node for node in nodes_of(new.request)}
     for task in (each for each in new.tasks if isinstance(each, AutomaticValidation) and each.name in steps):
+        if task.arrival is Arrival.EVENTS:  # The step for a single event has the same rules.
+            continue
         reader = NoteReader(str, opens_envelopes=False)
         reader.read(task.annotation)
         rules = (_at(f"{part} ({rule})", part, reader) if part else rule for part, rule in reader.unchecked.items())
         log.warning(
-            "%s: %s needs a Python worker, which checks %s in the values of other callers. Run `konik worker` for it",
+            "%s: %s needs a Python worker, which checks %s. Without one, the values of other callers are not accepted. "
+            "Run `konik worker` for it",
             *(steps[task.name].places[0], new.request.name, ", ".join(rules)),
         )
 

@@ -169,8 +169,8 @@ def test_a_deploy_names_the_fields_that_the_cluster_cannot_check(caplog):
     Cluster().deploy(asking(Transfer), reviewed)
     assert re.sub(r"^documents\.py:\d+: | at test_schemas\.py:\d+", "", caplog.messages[0]) == (
         "asks needs a Python worker, which checks Transfer.iban (pattern), Payee.share (a constraint inside a union), "
-        "Payee (__post_init__), Transfer.purpose (the validator is_legal) in the values of other callers. "
-        "Run `konik worker` for it"
+        "Payee (__post_init__), Transfer.purpose (the validator is_legal). "
+        "Without one, the values of other callers are not accepted. Run `konik worker` for it"
     )
 
 

@@ -35,7 +35,7 @@ from konik.sdk import (
 from konik.sdk.builder import Workflow
 from konik.sdk.client.deployment import jobs
 from konik.sdk.client.open_forms import FormId
-from konik.sdk.values import rules
+from konik.sdk.values import rules, sending
 from konik.statemachine.context import Reader
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -131,7 +131,7 @@ def test_the_sdk_refuses_wrong_fields_inside_a_stored_value(wrong):
         end: int
 
     with pytest.raises(ValueConversionError, match="start"):
-        rules.sent(Plain(**wrong), Annotated[Plain, Stored()], "the input")
+        sending.sent(Plain(**wrong), Annotated[Plain, Stored()], "the input")
 
 
 def test_a_handler_starts_only_after_the_inputs_are_validated():

@@ -7,7 +7,7 @@ from enum import Enum, auto
 from typing import Annotated
 
 import pytest
-from pydantic import BaseModel, EmailStr, Field, SecretStr, model_validator
+from pydantic import BaseModel, BeforeValidator, EmailStr, Field, SecretStr, model_validator
 
 from konik.sdk import Assignment, InvalidArgument, Var, ask, task, workflow
 from konik.testing import Cluster
@@ -78,16 +78,29 @@ def test_a_dict_is_refused_for_each_string_that_misses_its_pattern(cluster, id):
     client.save_form(id, {"iban": "nope"}, user="carol")
     with pytest.raises(InvalidArgument) as refused:
         client.answer("run", {"payees": [{"iban": None}, {"iban": "nope"}]}, user="carol", id=id)
-    assert refused.value.fields == dict.fromkeys(["/iban", "/payees/1/iban"], "text that matches ^DE")
+    assert refused.value.fields == dict.fromkeys(["/iban", "/payees/1/iban"], "String should match pattern '^DE'")
     assert "nope" not in str(refused.value)
-    right = {"iban": "", "name": "Zoe", "city": "Ulm", "amount": "+1", "payees": [{"iban": "DE1"}]}
+    right = {"iban": "DE2", "name": "Zoe", "city": "Ulm", "amount": "+1", "payees": [{"iban": "DE1"}]}
     client.answer("run", right, user="carol", id=id)
 
 
 def test_a_missed_pattern_stops_a_person_and_a_backend(cluster, id):
     with login(cluster, "carol"):
-        assert "/iban" in konik("answer", id, "iban=nope", code=1).stderr
-    assert "/iban" in konik("answer", id, "iban=nope", code=1).stderr
+        assert "iban: String should match" in konik("answer", id, "iban=nope", code=1).stderr
+    assert "iban: String should match" in konik("answer", id, "iban=nope", code=1).stderr
+
+
+def test_a_pattern_applies_after_the_validator_that_corrects_the_text():
+    class Account(BaseModel):
+        iban: Annotated[str, Field(pattern="^DE"), BeforeValidator(str.upper)]
+
+    @workflow
+    def opens() -> str:
+        return ask(Account, group="credit").iban
+
+    run = (cluster := Cluster(opens)).start(opens)
+    cluster.answer({"iban": "de1"}, "carol", id=cluster.forms()[0].id)
+    assert run.result == "DE1"
 
 
 def test_an_email_address_has_its_format(cluster, id):
