@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
-from konik.sdk.values.codec import containers, libraries
+from konik.sdk.values.codec import containers, models
 from konik.statemachine.programs import meter
 from konik.testing import Cluster
 from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
@@ -180,7 +180,7 @@ def waiting(upload: Upload, paths: set[Path]) -> str:
 )
 def test_a_run_that_could_only_pass_its_paths_on_is_migrated(result, expected):
     source = PROGRAM + WAITING
-    with sdk_of_any_version("8"), patch.object(containers, "PATHS", ()), patch.object(libraries, "_OF_PATHS", ()):
+    with sdk_of_any_version("8"), patch.object(containers, "PATHS", ()), patch.object(models, "OF_PATHS", ()):
         old = module_of(source.replace("RESULT", "keep(path, None)"))
         cluster = cluster_of_version(8)
         cluster.deploy(old.waiting)

@@ -14,7 +14,7 @@ from konik.sdk.compiler.translation.module import Module
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.errors import TaskSignatureError, WorkflowError
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.validation import Arrival, AutomaticValidation, Validation
+from konik.sdk.language.validation import Arrival, AutomaticValidation, Validation, automatic_task
 from konik.sdk.registration import class_checks, declared_tasks
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import rules, schema
@@ -55,9 +55,17 @@ def _builder_of(annotation: Any, to: Translator) -> tuple[Task[Any], int | None]
     served = [task for task in to.definitions.tasks.values() if not is_stub(task)]
     if (found := next((task for task in served if task.returns == annotation), None)) is not None:
         return found, None
-    if not rules.needing_python(annotation):
+    if not rules.needing_python(annotation) or not _can_reach_task(annotation, to):
         return None
     return validation_task(annotation, Arrival.VARIABLE, type_name(annotation), to), None
+
+
+def _can_reach_task(annotation: Any, to: Translator) -> bool:
+    """A variable can have a type that only a run can hold, such as a generator or a plain class."""
+    try:
+        return bool(automatic_task(annotation, to.name, Arrival.VARIABLE, "").parameters)
+    except TaskSignatureError:
+        return False
 
 
 def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
