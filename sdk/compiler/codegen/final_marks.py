@@ -27,6 +27,8 @@ def encoding(node: Node, argument: ir.Argument, to: Translator) -> type[tree.Enc
     classes = Described.within(types.parse(argument.type), types.classes).classes
     task = to.definitions.tasks.get(node.task.task_def_id.name)
     is_claimed = task is not None and not isinstance(task, Validation) and not validating.isdisjoint(classes)
+    if any(to.module.class_ids.get(kind) in classes for kind in to.unvalidated):
+        is_claimed = False  # The workflow builds such a record without its validators, and leaves them to the worker.
     if changing.isdisjoint(classes):
         return tree.EncodeAsValid if is_claimed else None
     # The hook may not have seen a value from outside yet, and a new mark would undo what it does.
