@@ -14,7 +14,7 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.json_schema import Schema, has_keyword
-from konik.api.programs.notes import Notes
+from konik.api.programs.notes import PLAIN, Asking, Notes
 from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.markers import places_in, places_of_event, require_markers
@@ -61,15 +61,22 @@ async def typed(
         if isinstance(document, LocalFile):
             return to_value(enclosed(document))
     if type.is_any:
-        return _of_any_type(name, text, python_type)
+        return _with_claim(_of_any_type(name, text, python_type), python_type)
     if _is_primitive(type):
-        return _primitive(name, text, type.primitive_type, python_type)
+        return _with_claim(_primitive(name, text, type.primitive_type, python_type), python_type)
     with as_usage_error(ValueError, about=name):
         document = parse_with_digits(text)
         if python_type is not None:
             document, _ = python_type.read_argument(name, document)  # The StructDef checks the fields.
         document = with_floats(document)
     return await _from_json(client, name, enclosed(document), type)
+
+
+def _with_claim(value: VariableValue, python_type: InputType | None) -> VariableValue:
+    """A value with files has been read by its type here, which has also told a file from a string."""
+    if python_type is not None and python_type.asking == Asking.IN_DOUBT and python_type.has_files:
+        value.claim = PLAIN
+    return value
 
 
 def _may_be_json(text: str) -> bool:
