@@ -93,7 +93,11 @@ def test_a_refusal_names_the_marker_and_sealing_the_whole_value_helps(name):
     kind, value = build("str", ("dataclass", name))
     with pytest.raises(ValueConversionError, match="Sealed part"):
         to_value(value, kind)
-    assert "$sealed" in to_value(value, Annotated[kind, Sealed()]).json_obj
+    if name == "any_under_serializer":  # Its record would arrive as a dict, so the model would not arrive equal.
+        with pytest.raises(ValueConversionError, match="would change the value again on arrival"):
+            to_value(value, Annotated[kind, Sealed()])
+    else:
+        assert "$sealed" in to_value(value, Annotated[kind, Sealed()]).json_obj
 
 
 @pytest.mark.sampled(5)
@@ -224,6 +228,6 @@ def test_a_serializer_reads_the_private_attributes_that_do_not_depend_on_a_seale
         def padded(self, line):
             return self._card if line == "card" else self._upper.ljust(self._width, self._style.sign)
 
-    assert from_value(to_value(Invoice(line="ab", card="1"), Invoice), Invoice).line == "AB$$"
+    assert from_value(to_value(Invoice(line="ab", card="1"), Invoice), Invoice).line == "ab"
     with pytest.raises(ValueConversionError, match="cannot read a Sealed part"):
         to_value(Invoice(line="card", card="1"), Invoice)
