@@ -1,6 +1,8 @@
 """Answers a node's question about a value from outside, with the class in a task's signature."""
 
 from collections.abc import Callable
+from contextlib import suppress
+from datetime import timedelta
 from itertools import islice
 from typing import Any, Final
 
@@ -17,8 +19,13 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import reason_for
 from konik.sdk.values import rules, transfers
 from konik.sdk.values.building import WrongFields, built
+from konik.sdk.values.codec.choices import Enumeration
+from konik.sdk.values.codec.classes import RecordShape
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import as_plain, revalidated, to_value
 from konik.sdk.values.records import JsonPath, read_at, record_of
+from konik.sdk.values.schema import holds_envelope
 
 _WRONG_PARTS_MAX: Final = 50
 _CHARACTERS_MAX: Final = 500
@@ -93,10 +100,22 @@ def _with_aliases(text: str, form: type) -> str:
     """Moves the fields of a form from their own keys to those at which its class looks for them."""
     members: Any = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
     fields = (field for field in record_of(form).fields.values() if field.written in members)
-    moved = [(read_at(form, field), members.pop(field.written)) for field in fields]
+    moved = [(read_at(form, field), _as_declared(members.pop(field.written), field.type)) for field in fields]
     for path, member in sorted(moved, key=lambda pair: len(pair[0])):  # A path can lead into another field.
         members = _placed(members, path, member)
     return msgspec.json.encode(members).decode()
+
+
+def _as_declared(member: msgspec.Raw, annotation: Any) -> msgspec.Raw:
+    """Respells a form's field, which has any enum as a string and a duration in seconds, as the libraries read it."""
+    shape = shape_of(annotation, Dialect.JSON)
+    parts = list(walk(shape))
+    is_respelt = any(isinstance(part, Enumeration) or part.kind is timedelta for part in parts)
+    runs_code = any(isinstance(part, RecordShape) and record_of(part.kind).validator for part in parts)
+    if is_respelt and not runs_code and not holds_envelope(annotation):
+        with suppress(ValueConversionError, TypeError):  # The class gives the reason, or reads it as it is.
+            return msgspec.Raw(msgspec.json.encode(shape.read(msgspec.json.decode(member), exact=False)))
+    return member
 
 
 def _placed(whole: object, path: JsonPath, member: msgspec.Raw) -> object:

@@ -2,11 +2,13 @@
 
 import json
 from datetime import UTC, datetime, timedelta
+from enum import Enum
 
+import msgspec
 import pytest
 from pydantic import AliasPath, BaseModel, Field, field_validator, model_validator
 
-from konik.sdk import Event, Unavailable, sleep, task, workflow
+from konik.sdk import Event, Unavailable, ask, sleep, task, workflow
 from konik.sdk.ids import wf_run_id_text
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -126,3 +128,36 @@ def test_a_schedule_that_is_put_twice_exists_once_and_is_built_once(monkeypatch,
     ids = {konik("schedule", "start", "takes", "1h", f"payment={json.dumps(sent)}").stdout for _ in range(2)}
     cluster.skip(61 * MINUTE)
     assert len(ids) == 1 and [run.result for run in cluster.runs(takes)] == [expected(kind, sent)]
+
+
+Risk = Enum("Risk", "LOW HIGH")
+
+
+class RatingModel(BaseModel):
+    risk: Risk
+    earlier: list[Risk]
+    term: timedelta
+
+    @model_validator(mode="after")
+    def is_checked(self):
+        return self
+
+
+class RatingStruct(msgspec.Struct):
+    risk: Risk
+    earlier: list[Risk]
+    term: timedelta
+
+    def __post_init__(self):
+        pass
+
+
+@pytest.mark.parametrize("kind", [RatingModel, RatingStruct])
+def test_a_class_reads_the_enums_and_durations_of_a_form_as_its_fields_spell_them(kind):
+    @workflow
+    def rates() -> kind:
+        return ask(kind, group="credit")
+
+    run = (cluster := Cluster(rates)).start(rates)
+    cluster.answer({"risk": "2", "earlier": ["1"], "term": 60.0}, "ada", id=cluster.forms()[0].id)
+    assert run.result == kind(risk=Risk.HIGH, earlier=[Risk.LOW], term=MINUTE)
