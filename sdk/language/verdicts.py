@@ -32,6 +32,10 @@ _CHARACTERS_MAX: Final = 500
 """Of a wrong part's path and of its reason."""
 
 
+class _NoOwner(Exception):
+    """The built value has a `Stored` part, and the cluster has yet to generate the id of the run that will own it."""
+
+
 def verdict_on(question: ValueQuestion, task: Task[Any], tenant: str) -> ValueVerdict:
     """`task` is that of the question's first builder. It runs the user's code, and may transfer objects."""
     verdict = ValueVerdict(id=question.id, task=task.name)
@@ -45,6 +49,10 @@ def verdict_on(question: ValueQuestion, task: Task[Any], tenant: str) -> ValueVe
                     verdict.fields[key].CopyFrom(result)
             else:
                 verdict.value.CopyFrom(to_value(value, annotation))
+    except _NoOwner:
+        # The class has accepted an input, so the verdict needs no value: the run builds it again, under its own id.
+        if not question.builders[0].HasField("parameter"):
+            verdict.wrong.add(reason="the value has a Stored part, so it can be set only in one run at a time")
     except ValueAccessError as error:
         verdict.problem = str(error)[:_CHARACTERS_MAX]
     except WrongFields as error:
@@ -64,7 +72,7 @@ def _annotation(task: Task[Any], builder: ValueQuestion.Builder) -> Any:
 def _owner(question: ValueQuestion, tenant: str) -> Callable[[], Owner]:
     def owner() -> Owner:
         if not question.owner:
-            raise ValueConversionError("the value has a Stored part, so its run needs an id")
+            raise _NoOwner
         return Owner(tenant, question.owner[0], tuple(question.owner[1:]))
 
     return owner
