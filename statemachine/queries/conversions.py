@@ -22,7 +22,7 @@ from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.api.programs.exchanges import UNKNOWN, Key
-from konik.api.programs.notes import BLANK
+from konik.api.programs.notes import BLANK, Asking
 from konik.api.programs.tree import Json
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
@@ -40,6 +40,7 @@ from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
 from konik.statemachine.runs import (
     built_answers,
+    class_verdicts,
     form_proposals,
     form_secrets,
     form_successors,
@@ -68,9 +69,8 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     inputs = (variables.keys() - {TASK_OPTIONS}).intersection(typed.document.get("inputs", variables))
     start = RunWfRequest(wf_spec_name=name, if_version=started.spec.id)
     bytes_max = plan.capacity.value_bytes
-    screened = {name: document for name, document in given.items() if ("input", name) not in plan.programs.class_checks}
-    for each in inputs & typed.input_screens.passing(screened) if plan.semantics.has_codec else ():
-        if (value := incoming.unchecked(given[each], variables[each].var_def.type_def, bytes_max)) is not None:
+    for each in inputs & typed.input_screens.passing(given) if plan.semantics.has_codec else ():
+        if (value := _screened_input(reader, plan, each, given[each])) is not None:
             start.variables[each].CopyFrom(value)
     missing = [x for x, each in variables.items() if each.required and x not in given]
     if not (rest := [each for each in given if each not in start.variables]) and not missing:
@@ -88,6 +88,22 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     if conversion.wrong:
         raise conversion.refusal(f"the inputs do not fit {name}")
     return _with_own_files(reader, start, request.id)
+
+
+def _screened_input(reader: Reader, plan: Plan, name: str, document: Json) -> VariableValue | None:
+    """Converts an input that has passed its screen. Returns None if it needs a `Conversion` after all."""
+    bytes_max = plan.capacity.value_bytes
+    declared = plan.entrypoint.variables[name].var_def.type_def
+    to = None if document is None else class_verdicts.receiver(reader, plan, ("input", name))
+    if to is None:
+        return incoming.unchecked(document, declared, bytes_max)
+    if to.check.asking is not Asking.IN_DOUBT:
+        return None
+    with reader.as_context() as context:
+        if class_verdicts.is_unknown_to_cluster(context, to, lambda _: document, bytes_max):
+            return None
+    value = incoming.unchecked(document, declared, bytes_max)
+    return None if value is None else incoming.as_certain(value)
 
 
 def _with_own_files(reader: Reader, start: RunWfRequest, id: str) -> RunWfRequest:
