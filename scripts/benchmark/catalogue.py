@@ -16,6 +16,7 @@ from scripts.benchmark.parts import (
     sizes,
     state,
     uploads,
+    verdicts,
     words,
 )
 
@@ -50,6 +51,7 @@ PARTS: dict[str, Part] = {
     "inbox": inbox.inbox,
     "json-start": json_routes.start,
     "json-worker": json_routes.worker,
+    "verdicts": verdicts.verdicts,
     "uploads": uploads.uploads,
     "flood": uploads.flood,
     "words": words.words,
