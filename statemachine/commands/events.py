@@ -16,6 +16,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import UNBUILT
 from konik.statemachine import limits, version
 from konik.statemachine.commands import repetitions
 from konik.statemachine.commands.definitions import declared_events
@@ -198,7 +199,7 @@ def _require_same(context: Context, first: ExternalEvent, sent: VariableValue) -
     if not version.REUSED_EVENT_IDS.is_active(context.txn) or not first.HasField("content"):  # It was erased.
         return
     event_def = context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))
-    if event_def is not None and repetitions.refuses_other_content(context, event_def):
+    if event_def is not None and repetitions.refuses_other_content(context, event_def) and sent.claim != UNBUILT:
         known = repetitions.plain_digest(context, event_def, first.content)
         repeated = repetitions.plain_digest(context, event_def, _content(context, event_def, sent))
         repetitions.require_same(name, first.id.guid, known, repeated)

@@ -147,7 +147,7 @@ def test_a_concurrent_handler_can_wait_for_the_body_and_the_run_completes_after_
     cluster.skip(HOUR)
     assert (ask(cluster, run, ready, id="quick"), run.status) == ("started", "RUNNING")
     cluster.skip(2 * HOUR)
-    assert (ask(cluster, run, ready, id="slow"), run.result) == ("started", "started")
+    assert (ask(cluster, run, ready, "slow", id="slow"), run.result) == ("started", "started")
 
 
 def test_a_body_that_fails_aborts_its_concurrent_handlers_before_it_compensates():

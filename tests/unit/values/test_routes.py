@@ -163,7 +163,9 @@ def test_each_type_of_the_codec_has_a_specimen():
     shapes = [shape for each in generated for shape in walk(compiler.shape_of(each.type, Dialect.JSON))]
     missing = descendants(Shape) - {base for shape in shapes for base in type(shape).__mro__}
     # Two are types that are refused or cause a warning, and envelopes need keys and a store.
-    assert {each.__name__ for each in missing} == {"Unsupported", "FactoryLost", "Enveloped"}
+    # The last two need serializers, which `generated_classes.py` has.
+    untested = {"Unsupported", "FactoryLost", "Enveloped", "_Adapted", "SerializedModel"}
+    assert {each.__name__ for each in missing} == untested
 
 
 @pytest.mark.parametrize("name", with_slow(sorted(LEAVES, key=lambda name: name != "struct"), 1))

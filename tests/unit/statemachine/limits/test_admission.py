@@ -8,12 +8,20 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, ReportTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.verdicts_pb2 import ValueVerdict
 from konik.api.pb.worker_pb2 import WorkRequest
 from konik.statemachine.limits import USE_STORED, admission
 from konik.statemachine.rejection import Code, Rejection
 from tests.limits.contract import REQUESTS, descend, sized_fields
 
-FIELDS = {name: (request, path) for request in REQUESTS for name, path in sized_fields(request).items()}
+ADMITTED = [ValueVerdict.DESCRIPTOR, *REQUESTS]
+"""A worker's verdict is admitted apart from its stream's message."""
+FIELDS = {name: (request, path) for request in ADMITTED for name, path in sized_fields(request).items()}
+FIELDS |= {
+    name: (ValueVerdict.DESCRIPTOR, path)
+    for name, path in sized_fields(ValueVerdict.DESCRIPTOR).items()
+    if FIELDS[name][0] is WorkRequest.DESCRIPTOR
+}
 
 
 def read(request):
@@ -28,7 +36,7 @@ def refusal(request):
 
 def test_the_table_has_exactly_the_strings_lists_and_maps_of_the_contract():
     assert set(admission.FIELDS) == set(FIELDS)
-    assert set(admission.TOTALS) <= {request.name for request in REQUESTS}
+    assert set(admission.TOTALS) <= {request.name for request in ADMITTED}
 
 
 def test_no_field_has_two_limits():
