@@ -19,7 +19,8 @@ ORDER = {"lines": [LINE], "status": "new", "placed_at": "2030-01-01T00:00:00Z"}
 
 @pytest.fixture(scope="module")
 def url(tmp_path_factory):
-    with working(tmp_path_factory.mktemp("node"), 1, [*store.WORKFLOWS, store.BUILT], [store.price]) as cluster:
+    tasks = {task.name: task for flow in store.WORKFLOWS for task in (store.price, *flow.tasks)}
+    with working(tmp_path_factory.mktemp("node"), 1, [*store.WORKFLOWS, store.BUILT], [*tasks.values()]) as cluster:
         url = f"http://{cluster.http[cluster.leader().name]}"
         eventually(lambda: "startPriceJob" in requests.get(f"{url}/openapi.json").text, "the job is registered")
         yield url

@@ -74,7 +74,8 @@ def test_a_moved_run_has_the_new_rules(state):
     cluster.send(program.go, "k", True)
     with pytest.raises(Refused, match="cents"):
         pay(cluster, cents=-5, iban="DE1")
-    pay(cluster, cents=5, iban="FR1")
+    with pytest.raises(Refused, match="iban"):
+        pay(cluster, cents=5, iban="FR1")
     pay(cluster, cents=5, iban="DE1")
     assert run.result == "39.80 DE1"
-    assert [level for level, _ in run.logs] == ["WARNING"]
+    assert not run.logs

@@ -21,6 +21,7 @@ from konik.server.http.public.listener import PublicRoutes
 from konik.server.http.public.requests import PublicServices
 from konik.testing import Cluster
 from konik.testing.guests import PUBLIC_URL
+from tests.earlier_versions import unasked_classes
 from tests.workflows.json_routes.harness import Gateway
 from tests.workflows.retracing.library import note
 
@@ -149,6 +150,12 @@ class Quote:
 @workflow
 def quoted(address: str) -> Answer[Quote]:
     return ask.answer(Quote, guest=address, notify=mail, escalate=[reassign(DAY, user=ADDRESS)])
+
+
+def quoted_by_0_8():
+    """Like `opened`, with a program whose step validates the answer."""
+    with unasked_classes():
+        return opened(workflow(name="quoted")(quoted.function))
 
 
 def asking(title="Details", other=None, suffix="", notes=None):

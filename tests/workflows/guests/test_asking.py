@@ -24,7 +24,7 @@ from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, rehearse, replay
 from konik.testing.engine import Refused
-from tests.earlier_versions import activate, unasked_classes
+from tests.earlier_versions import activate
 from tests.workflows.guests.harness import (
     ADDRESS,
     DAY,
@@ -39,6 +39,7 @@ from tests.workflows.guests.harness import (
     onboard,
     opened,
     quoted,
+    quoted_by_0_8,
 )
 from tests.workflows.json_routes.harness import Gateway
 from tests.workflows.retracing.library import findings, note
@@ -212,11 +213,6 @@ def test_a_deploy_needs_the_public_url_and_version_8_but_open_forms_outlast_the_
     with pytest.raises(Refused):
         kit.engine.call("PutWfSpec", request, WfSpec)
     assert Guest(PublicGateway(kit.engine), mails(kit)[1].url).answer(name="x").status == 501
-
-
-def quoted_by_0_8():
-    with unasked_classes():
-        return opened(workflow(name="quoted")(quoted.function))
 
 
 @pytest.mark.parametrize("claim", ["", VALIDATED])

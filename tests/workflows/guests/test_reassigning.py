@@ -20,7 +20,7 @@ from tests.workflows.guests.harness import (
     mails,
     onboard,
     opened,
-    quoted,
+    quoted_by_0_8,
 )
 
 OTHER = "bob@supplier.example"
@@ -79,7 +79,7 @@ def test_another_guest_gets_no_earlier_file_and_a_limit_of_their_own(tmp_path):
 
 
 def test_a_refused_answer_goes_only_to_its_author():
-    kit, _, guest = opened(quoted)
+    kit, _, guest = quoted_by_0_8()
     guest.answer(cents=150)
     kit.skip(0 * DAY)
     with pytest.raises(FailedPrecondition, match="refused answer"):
