@@ -34,7 +34,7 @@ export function Events() {
   const options = [...received.map((name) => `to/${name}`), ...published.map((name) => `from/${name}`)];
   const isLoaded = (outside.answer ?? outside.trouble) && (told.answer ?? told.trouble);
   const [kind, choose] = useChoice("kind", isLoaded ? options[0] : undefined);
-  const [, way, name = ""] = (options.includes(kind) && /^(\w+)\/(.*)/.exec(kind)) || [];
+  const [, way, name = ""] = (options.includes(kind) && /^(\w+)\/(.*)/s.exec(kind)) || [];
   return (
     <main>
       <Header title="Events" description="The events that were sent to runs or published by them, the latest first.">
