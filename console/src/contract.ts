@@ -1767,6 +1767,7 @@ export interface NameOrigin {
   project?: string;
   module?: string;
   fingerprint?: string;
+  copies?: string[];
 }
 
 export interface NameOwner {
