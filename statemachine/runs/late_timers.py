@@ -26,7 +26,7 @@ def catch_up(run: Run) -> None:
 def before_attempt(context: Context, id: WfRunId) -> None:
     """Like `catch_up`, for an attempt that a timer starts, such as a retry. Its timeout would otherwise be over."""
     if context.now_ms < meta.now_ms(context.txn) and version.LATE_TIMERS.is_active(context.txn):
-        if (run := wf_runs.find(context, id)) is not None and run.plan.spec.module:
+        if (run := wf_runs.find(context, id)) is not None and run.plan.semantics.has_codec:
             catch_up(run)
 
 
