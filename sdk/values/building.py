@@ -18,7 +18,7 @@ from konik.api.programs import surrogates
 from konik.api.programs.spellings import folded
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values import library_calls, reasons, rules
+from konik.sdk.values import library_calls, reasons, rules, unread_keys
 from konik.sdk.values.annotations import is_union, may_be_none, resolved
 from konik.sdk.values.codec.classes import CLASS_KEY, RecordShape
 from konik.sdk.values.codec.compiler import shape_of
@@ -31,7 +31,7 @@ from konik.sdk.values.codec.validated import ValidatedShape
 from konik.sdk.values.codec.wrappers import Converted, Foreign, unwrapped
 from konik.sdk.values.markers import marking_in
 from konik.sdk.values.reasons import Problem, Refusal
-from konik.sdk.values.records import field_types, record_of
+from konik.sdk.values.records import field_types, read_at, record_of
 
 _CACHED_MAX: Final = 4096
 
@@ -55,6 +55,9 @@ def built(text: str, annotation: Any) -> object:
         value = _value(_checked_syntax(readable.strip() or "null"), annotation)
         if readable != text and _has_half(value, annotation):
             raise Refusal.of(surrogates.PROBLEM)
+        if _has_moved_fields(shape_of(annotation, Dialect.JSON)):
+            if unread := list(unread_keys.problems(value, json.loads(readable or "null"))):
+                raise Refusal(unread)
         _require_arrival(value, annotation)
     except RecursionError:
         raise WrongFields({"": "the value is nested too deeply"}) from None
@@ -75,6 +78,12 @@ def _has_half(value: object, annotation: Any) -> bool:
     with setting(IS_PROBING, True), setting(IS_ENCRYPTED, True):
         written = repr(shape_of(annotation, Dialect.JSON).write(value))
     return repr(surrogates.MARK)[1:-1] in written
+
+
+@lru_cache(_CACHED_MAX)
+def _has_moved_fields(root: Shape) -> bool:
+    kinds = {shape.kind for shape in walk(root, readable_parts) if isinstance(shape, RecordShape)}
+    return any(read_at(kind, field) != (field.written,) for kind in kinds for field in record_of(kind).fields.values())
 
 
 def _require_arrival(value: object, annotation: Any) -> None:

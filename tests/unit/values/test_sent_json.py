@@ -250,3 +250,13 @@ def test_a_library_gets_the_content_of_envelopes(store, tmp_path):
     configure_values(objects=tmp_path / "empty", keys={"first": bytes(32)})
     with pytest.raises(ValueAccessError):
         built(json.dumps(sent), Claim)
+
+
+def test_the_schemas_key_of_a_field_that_is_read_elsewhere_is_refused_and_not_ignored():
+    class Customer(BaseModel):
+        is_blocked: bool = Field(default=False, validation_alias="blocked")
+
+    assert built('[{"blocked": true, "is_blocked": false}]', list[Customer])[0].is_blocked
+    with pytest.raises(WrongFields) as refused:
+        built('[{}, {"is_blocked": true}]', list[Customer])
+    assert refused.value.fields == {"/1/is_blocked": "the key blocked is expected, not is_blocked"}
