@@ -25,6 +25,7 @@ from konik.sdk.errors import (
 from konik.sdk.language.class_paths import module_name
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task
+from konik.sdk.language.validation import Validation
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration import declared_tasks, limit_settings, task_limits, unchanged
@@ -61,7 +62,8 @@ async def register_for_worker(
         except (InvalidArgument, InvalidOption, ResourceExhausted) as error:  # Workflows may still be able to call it.
             log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
 
-    await concurrently(client, register, range(len(tasks)))
+    written = [index for index, task in enumerate(tasks) if not isinstance(task, Validation)]
+    await concurrently(client, register, written)  # A task that the compiler has added is no job.
     await _update_limits(client, tasks, {name for name, each in versions.items() if each.job.is_superseded})
     return versions
 

@@ -67,8 +67,7 @@ def test_no_answer_is_a_server_error_or_contradicts_the_document(url, examples):
 
     modes = schemathesis.GenerationMode
     for operation in (each.ok() for each in schemathesis.openapi.from_url(f"{url}/openapi.json").get_all_operations()):
-        if "-validate-" in operation.path:  # A worker also offers the tasks that the compiler has added as jobs.
-            continue
+        assert "-validate-" not in operation.path
         statuses = set()
         for mode in modes if len(operation.body) + len(operation.query) else [modes.POSITIVE]:
             statuses |= exercise(operation.as_strategy(generation_mode=mode), existing(url, operation.path), examples)
