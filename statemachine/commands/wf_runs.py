@@ -117,11 +117,13 @@ def _with_built_inputs(context: Context, plan: Plan, request: RunWfRequest) -> R
     if not plan.programs.class_checks:
         return request
     building = building_of_inputs(context, plan, ("runs", request.id) if request.HasField("id") else ())
-    inputs = building.built(plan, "input", request.variables)
+    inputs = building.built(plan, "input", sent := request.variables)
     if building.is_unfinished:
         checked = variables.check_inputs(plan.entrypoint, inputs, context, plan.capacity.value_bytes)
         engine_of(plan).check_inputs(context, plan, checked)
         building.finish()
+    if inputs is sent:
+        return request
     built = deepcopy(request)
     for name, value in inputs.items():
         built.variables[name].CopyFrom(value)

@@ -96,16 +96,20 @@ class Building:
         self._wrong: dict[str, str] = {}
 
     def built(self, plan: Plan, kind: str, sent: Mapping[str, VariableValue]) -> Mapping[str, VariableValue]:
-        """Takes values by their names. Raises NeedsVerdicts, or INVALID_ARGUMENT with the classes' reasons."""
+        """Takes values by their names, and returns `sent` itself if they all stand.
+
+        Raises NeedsVerdicts, or INVALID_ARGUMENT with the classes' reasons.
+        """
         if not plan.programs.class_checks:
             return sent
-        values = dict(sent)
-        for name in sorted(sent):
-            if (to := receiver(self._context, plan, (kind, name))) and not plan.programs.is_default(name, sent[name]):
-                verdict = self._verdict([to], sent[name], pointer("", name))
-                values[name] = self._value(verdict, sent[name], pointer("", name))
+        replaced: dict[str, VariableValue] = {}
+        for name, value in sorted(sent.items()):
+            if (to := receiver(self._context, plan, (kind, name))) and not plan.programs.is_default(name, value):
+                path = pointer("", name)
+                if (built := self._value(self._verdict([to], value, path), value, path)) is not value:
+                    replaced[name] = built
         self._require_verdicts()
-        return values
+        return {**sent, **replaced} if replaced else sent
 
     def built_for_any(
         self, receivers: Sequence[Receiver], sent: VariableValue, fits: Callable[[], bool] = bool
