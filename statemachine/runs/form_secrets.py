@@ -21,8 +21,8 @@ _EMPTY: Final = (NULL, VariableValue(str=""), VariableValue(json_arr="[]"), Vari
 """Asterisks for these would tell a colleague that the field is filled in."""
 
 _RECOGNISED: Final = (
-    "rows whose masked values are certain. Either change rows, or add, remove or move them, and save a draft "
-    "between the two. Otherwise enter the masked values again"
+    "rows whose masked values are certain. Keep their order, and save a draft after each row that you change, add "
+    "or remove. Otherwise enter the masked values again"
 )
 
 

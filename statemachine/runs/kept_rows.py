@@ -1,12 +1,14 @@
 """Finds the stored row that each row of a table stands for, when a reader sends the table back with its asterisks.
 
 Rows have no ids, and a wrong guess would give one person's account number to another. So a row is recognised only if it
-is unchanged, or if it was changed in place and resembles no other row more.
+is unchanged, or if it was changed in place and resembles no other row more. The rows must keep their order, because two
+rows that have swapped places look just like two rows that have swapped their amounts.
 """
 
 import json
 from collections import defaultdict
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Final
 
 from konik.statemachine.programs.codec.messages import Document
@@ -29,24 +31,33 @@ def origins(sent: Sequence[Document], shown: Sequence[Document], meter: Meter) -
     positions = defaultdict[_Cells, list[int]](list)
     for position, cells in enumerate(before):
         positions[cells].append(position)
+    after = [_cells(row, hidden) for row in sent]
+    is_masked = [MASK.str in json.dumps(row) for row in sent]
     has_same_length = len(sent) == len(shown)
     # A row without asterisks may be a new one in place of a removed one, and the others may have moved up.
-    has_same_rows = has_same_length and all(MASK.str in json.dumps(row) for row in sent)
+    has_same_rows = has_same_length and all(is_masked)
 
     def origin(position: int, cells: _Cells) -> int | None:
-        if len(equal := positions.get(cells, [])) == 1:
+        equal = positions.get(cells, [])
+        if has_same_rows and position in equal:
+            return position
+        if not has_same_rows and len(equal) == 1:
             return equal[0]
         if not has_same_length:
             return None
-        if has_same_rows and position in equal:
-            return position
         meter.spend(_COMPARISON_COST * len(before))
-        shared = [len(cells & other) for other in before]
-        if shared[position] < max(shared):
+        # One changed cell can make a row look like another one, which is no rival while it stands unchanged.
+        is_one_edit = has_same_rows and len(cells - before[position]) == 1
+        rivals = (old for old, new in zip(before, after, strict=True) if not (is_one_edit and old == new))
+        own = len(cells & before[position])
+        shared = [len(cells & rival) for rival in rivals]
+        if own < max(shared, default=0):
             return None
-        return position if has_same_rows or shared.count(shared[position]) == 1 else None
+        return position if has_same_rows or shared.count(own) == 1 else None
 
-    return [origin(position, _cells(row, hidden)) for position, row in enumerate(sent)]
+    found = [origin(position, cells) if is_masked[position] else None for position, cells in enumerate(after)]
+    known = [each for each in found if each is not None]
+    return found if all(first < second for first, second in pairwise(known)) else [None] * len(sent)
 
 
 def _untagged(document: Document) -> Document:

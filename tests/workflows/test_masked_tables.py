@@ -56,13 +56,13 @@ def opened(payments=PROPOSED):
     "rows",
     [
         [ADA, BOB, CY],
-        [CY, ADA],
+        [ADA, CY],
         [NEW, ADA, BOB, CY],
         [row("ada", 5), row("bob", 90), row("cy", 7)],
         [row("ada", 80), row("bob", 5, "DE-bob"), CY],
         [BOB, CY, NEW],
     ],
-    ids=["unchanged", "removed and moved", "added", "changed", "secret replaced", "removed and added"],
+    ids=["unchanged", "removed", "added", "changed", "secret replaced", "removed and added"],
 )
 def test_each_row_keeps_its_secret(rows):
     kit, run, id = opened()
@@ -76,8 +76,8 @@ def test_each_row_keeps_its_secret(rows):
 
 @pytest.mark.parametrize(
     "rows",
-    [[row("bob", 6), CY], [row("bob", 6), CY, NEW], [row("cy", 4), row("bob", 4), row("ada", 89)]],
-    ids=["removed and changed", "replaced and changed", "sorted and changed"],
+    [[row("bob", 6), CY], [row("bob", 6), CY, NEW], [row("cy", 4), row("bob", 4), row("ada", 89)], [CY, ADA]],
+    ids=["removed and changed", "replaced and changed", "sorted and changed", "removed and moved"],
 )
 def test_a_row_that_could_get_another_rows_secret_is_refused(rows):
     kit, _, id = opened()
@@ -93,6 +93,27 @@ def test_one_of_two_equal_rows_cannot_be_removed():
         kit.answer({"payments": [ADA]}, "carl", id=id)
     kit.answer({"payments": [ADA, row("ada", 80)]}, "carl", id=id)
     assert run.result == ["ada 90 a", "ada 80 b"]
+
+
+def two_accounts():
+    return opened([Payment("bob", Decimal(10), "first"), Payment("bob", Decimal(20), "second")])
+
+
+def test_a_row_that_is_changed_to_equal_another_keeps_its_own_secret():
+    kit, run, id = two_accounts()
+    kit.answer({"payments": [row("bob", 20), row("bob", 20)]}, "carl", id=id)
+    assert run.result == ["bob 20 first", "bob 20 second"]
+
+
+@pytest.mark.parametrize(("amounts", "added"), [((20, 10), []), ((20, 30), []), ((20, 20), [NEW]), ((20, 10), [NEW])])
+def test_rows_that_take_each_others_amounts_need_a_draft_after_each(amounts, added):
+    kit, run, id = two_accounts()
+    first, second = (row("bob", euros) for euros in amounts)
+    with pytest.raises(InvalidArgument, match="save a draft"):
+        kit.answer({"payments": [first, second, *added]}, "carl", id=id)
+    kit.save_form(id, {"payments": [first, row("bob", 20)]}, user="carl")
+    kit.answer({"payments": [first, second]}, "carl", id=id)
+    assert run.result == [f"bob {amounts[0]} first", f"bob {amounts[1]} second"]
 
 
 def test_a_draft_separates_a_removal_from_a_change_also_in_plain_json():
