@@ -9,7 +9,7 @@ from konik.api.pb.changes_pb2 import AwaitChangesRequest
 from konik.api.pb.forms_pb2 import ListAnswersRequest
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, ListUserTaskRunRequest, ListVariablesRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
-from konik.sdk import Answer, FailedPrecondition, NotInTime, WorkflowSyntaxError, ask, reveal, task, workflow
+from konik.sdk import Answer, FailedPrecondition, NotInTime, WorkflowSyntaxError, ask, reveal, stage, task, workflow
 from konik.sdk.admin.roles import ROLES
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster
@@ -133,7 +133,38 @@ def reveals_them() -> list[Answer[Ballot]]:
     return reveal(votes)
 
 
-@pytest.mark.parametrize("body", [returns_them, shows_them])
+def returns_minutes() -> dict[str, str]:
+    return {vote.user: vote.value.candidate for vote in ask.several(Ballot, group="board", count=2, secret=True)}
+
+
+def returns_dissenters() -> list[str]:
+    votes = ask.several(Ballot, group="board", count=2, secret=True)
+    dissenters = sorted(vote.user for vote in votes if vote.value.candidate != "eve")
+    return dissenters
+
+
+def shows_each_choice() -> None:
+    for vote in ask.several(Ballot, group="board", count=2, secret=True):
+        stage(f"{vote.user}: {vote.value.candidate}")
+
+
+def test_the_workflow_may_show_the_voters_and_weigh_their_choices():
+    @workflow
+    def weighted(shares: dict[str, int]) -> tuple[list[str], dict[str, int], list[str]]:
+        votes = ask.several(Ballot, group="board", count=2, secret=True)
+        tally: dict[str, int] = {}
+        for vote in votes:
+            tally[vote.value.candidate] = tally.get(vote.value.candidate, 0) + shares[vote.user]
+        return [vote.user for vote in votes], tally, [vote.value.candidate for vote in votes if vote.user in shares]
+
+    kit = Cluster(weighted)
+    run = kit.start(weighted, {"ada": 2, "bob": 3})
+    for voter in ("ada", "bob"):
+        kit.answer(Ballot("eve"), voter)
+    assert run.result == (["ada", "bob"], {"eve": 5}, ["eve", "eve"])
+
+
+@pytest.mark.parametrize("body", [returns_them, shows_them, returns_minutes, returns_dissenters, shows_each_choice])
 def test_showing_the_answers_needs_reveal(body):
     with pytest.raises(WorkflowSyntaxError, match="who chose what"):
         workflow(body).compile()
