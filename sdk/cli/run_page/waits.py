@@ -44,8 +44,8 @@ def explanation(step: Step, run: WfRun) -> list[str]:
         case Kind.EXTERNAL_EVENT:
             what = _event(step, id)
         case Kind.USER_TASK:
-            form = id if step.form is None else shlex.quote(str(FormId.of(step.form)))
-            what = f"It waits for {_assignee(step.form)} to answer {step.label}: `konik answer {form} FIELD=VALUE …`"
+            command = f"konik answer {id} FIELD=VALUE …" if step.form is None else _form_command(step.form)
+            what = f"It waits for {_assignee(step.form)} to answer {step.label}: `{command}`"
         case Kind.WAIT_FOR_CONDITION:
             what = "It waits for a condition to become true."
         case Kind.SEND_EVENT:
@@ -70,8 +70,15 @@ def explanation(step: Step, run: WfRun) -> list[str]:
 
 
 def child_form(form: UserTaskRun) -> str:
-    command = f"konik answer {shlex.quote(str(FormId.of(form)))} FIELD=VALUE …"
-    return f"A child waits for {_assignee(form)} to answer {form.user_task_def_id.name}: `{command}`"
+    return f"A child waits for {_assignee(form)} to answer {form.user_task_def_id.name}: `{_form_command(form)}`"
+
+
+def _form_command(form: UserTaskRun) -> str:
+    """Only a guest's link answers a guest's form, so that command sends a new link."""
+    id = shlex.quote(str(FormId.of(form)))
+    if form.guest:
+        return f"konik assign {id} --guest {shlex.quote(form.guest)} --override-claim"
+    return f"konik answer {id} FIELD=VALUE …"
 
 
 def _permit(step: Step, permit: Permit) -> list[str]:

@@ -1,5 +1,8 @@
 """`ask(guest=…)`: who gets the link, who may answer, and what the record says."""
 
+import re
+import shlex
+from datetime import timedelta
 from unittest.mock import Mock
 
 import pytest
@@ -25,6 +28,7 @@ from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, rehearse, replay
 from konik.testing.engine import Refused
 from tests.earlier_versions import activate
+from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.guests.harness import (
     ADDRESS,
     DAY,
@@ -310,3 +314,12 @@ def test_a_recorded_run_replays(is_taken):
         kit.assign_form(kit.forms()[0].id, user="bob", override_claim=True)
     kit.answer(Quote(100), "bob", link=None if is_taken else mails(kit)[0].url)
     assert replay(flow, run_blocking(record(kit.client(), run.id))) == []
+
+
+def test_show_suggests_a_new_link_and_not_an_answer(monkeypatch):
+    kit, run, _ = opened()
+    connect(monkeypatch, kit)
+    suggested = re.search("`konik (.*?)`", konik("show", run.id).stdout)[1]
+    assert konik(*shlex.split(suggested)).exit_code == 0
+    kit.skip(timedelta())
+    assert [sent.user for sent in mails(kit)] == [ADDRESS, ADDRESS]
