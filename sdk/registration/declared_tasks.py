@@ -16,7 +16,7 @@ from konik.api.programs.tree import Json
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import compatibility, specs
 from konik.sdk.registration.contracts import called_signatures
-from konik.sdk.registration.descriptions import DetailedDescriber
+from konik.sdk.registration.descriptions import CallDescriber, DetailedDescriber
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import is_stub, stored_revision
 from konik.sdk.transport.interfaces import ApiClient
@@ -45,7 +45,7 @@ def problems(task: Task[Any], spec: WfSpec) -> list[str]:
         if old.signature != (new := _signature(task)):
             found = compatibility.problems(Signature.parse(old.signature), Signature.parse(new))
     elif (called := called_signatures(spec).get(task.name)) is not None:
-        found = compatibility.call_problems(called, Signature.by(task, DetailedDescriber(with_subclasses=True)))
+        found = compatibility.call_problems(called, Signature.by(task, CallDescriber()))
     return list(dict.fromkeys(each.text for each in found))
 
 

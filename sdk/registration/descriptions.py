@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Final, override
 
+from konik.sdk.values import schema
 from konik.sdk.values.annotations import PORTABLE, constraints_of, is_alias, unportable_constraints
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_missing_hook
 from konik.sdk.values.codec.classes import RecordShape, Slot
@@ -154,6 +155,18 @@ class DetailedDescriber(Describer):
                 continue
             if isinstance(subclass, RecordShape):
                 yield name, self._class(subclass)
+
+
+class CallDescriber(DetailedDescriber):
+    """For a comparison with the types in a version's programs, which lack the constraints that are left to pydantic."""
+
+    def __init__(self) -> None:
+        super().__init__(with_subclasses=True)
+
+    @override
+    def _field(self, name: str, slot: Slot, owner: type) -> Field:
+        described = schema.as_in_programs(self(slot.shape), owner, slot.field)
+        return replace(super()._field(name, slot, owner), type=parse_type(described))
 
 
 def _constraints(slot: Slot, owner: type) -> dict[str, Any]:

@@ -28,7 +28,7 @@ from konik.sdk.logs import logger
 from konik.sdk.registration import specs
 from konik.sdk.registration.compatibility import Problem, as_served, backward, call_problems, forward, unless_held
 from konik.sdk.registration.contracts import Contract, called_signatures, child_calls
-from konik.sdk.registration.descriptions import DetailedDescriber
+from konik.sdk.registration.descriptions import CallDescriber, DetailedDescriber
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import InUse, nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import failures_near, stored_revision
@@ -115,7 +115,7 @@ class _Change:
         self._types = {**_failures_near(tasks), **self.candidate.contract.types}
         self.keys = [key for key in self._types if not self._is_unchanged(key)]
         called = called_signatures(current)
-        signatures = {task.name: Signature.by(task, DetailedDescriber(with_subclasses=True)) for task in tasks}
+        signatures = {task.name: Signature.by(task, CallDescriber()) for task in tasks}
         self._calls = {
             name: signature
             for name, signature in signatures.items()

@@ -286,10 +286,15 @@ def _without_checks(described: TypeJson, names: Container[str]) -> TypeJson:
             return described
 
 
+def as_in_programs(described: TypeJson, kind: type, field: Field) -> TypeJson:
+    """Drops the constraints of a field's type that only pydantic can apply."""
+    late = late_constraints.of_field(kind, field.name)
+    return _without_checks(described, late) if late else described
+
+
 def _field(kind: type, slot: Slot, describer: _Describer) -> dict[str, Any]:
     field, shape = slot
-    late = late_constraints.of_field(kind, field.name)
-    described = _without_checks(describer(shape), late) if late else describer(shape)
+    described = as_in_programs(describer(shape), kind, field)
     entry = {"name": field.name, "type": described, "repr": field.is_shown, "compare": field.is_compared}
     if field.written != field.name:
         entry["key"] = field.written
