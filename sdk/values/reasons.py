@@ -41,6 +41,8 @@ class Problem:
     """The reason in words that cannot quote the value."""
     may_quote_others: bool = False
     """Whether `reason` comes from code that has seen the neighbouring fields."""
+    lacks: JsonPath = ()
+    """pydantic's `loc` of a missing field. It may end with an alias path, of which `path` has only the last step."""
 
 
 class Refusal(Exception):
@@ -79,7 +81,7 @@ def _problems(error: BaseException, sent: Callable[[], object]) -> list[Problem]
         return [_of_pydantic(problem, document) for problem in found]
     if isinstance(error, msgspec.ValidationError):
         return [_of_msgspec(error)]
-    return [Problem((), _words(error), _literal(error) or _NOT_VALID)]
+    return [Problem((), _words(error), _outline(error))]
 
 
 def _words(error: BaseException) -> str:
@@ -92,9 +94,11 @@ def _words(error: BaseException) -> str:
 
 def _of_pydantic(problem: Any, document: object) -> Problem:
     path = _path_in(document, problem)
+    if problem["type"] == "missing":
+        return Problem(path, problem["msg"], problem["msg"], lacks=problem["loc"])
     context = problem.get("ctx", {})
     if isinstance(error := context.get("error"), BaseException):
-        return Problem(path, _words(error), _literal(error) or _NOT_VALID, _has_seen_other_fields(error))
+        return Problem(path, _words(error), _outline(error), _has_seen_other_fields(error))
     if problem["type"] in _CLASS_ERRORS:
         return Problem(path, "Input should be an object", "Input should be an object")
     is_custom = problem["type"] not in get_args(sys.modules["pydantic_core"].core_schema.ErrorType)
@@ -130,7 +134,7 @@ def _of_msgspec(error: BaseException) -> Problem:
     steps, in_dict, _ = (found["path"] or "").partition("[...]")  # msgspec does not name the key.
     path: JsonPath = tuple(key or int(index) for key, index in _MSGSPEC_STEP.findall(steps))
     if error.__cause__ is not None:
-        return Problem(path, _words(error.__cause__), _literal(error.__cause__) or _NOT_VALID)
+        return Problem(path, _words(error.__cause__), _outline(error.__cause__))
     if (field := _MSGSPEC_FIELD.fullmatch(found["reason"])) is not None and not in_dict:
         reason = "a value is required" if reason.startswith("Object missing") else "no field has this name"
         return Problem((*path, field[1]), reason, reason)
@@ -141,7 +145,7 @@ def by_pointer(problems: Iterable[Problem], shape: Shape) -> dict[str, str]:
     """Returns the first reason for each wrong part. The key of a masked dict is `*` in a pointer."""
     fields: dict[str, str] = {}
     for problem in islice(problems, _PROBLEMS_MAX):
-        path = problem.path
+        path = _with_alias_path(problem, shape)
         reason = problem.reason
         if _is_secret(shape, path):
             keys = _declared_keys(shape)
@@ -151,6 +155,15 @@ def by_pointer(problems: Iterable[Problem], shape: Shape) -> dict[str, str]:
         pointer = "".join("/" + str(step).replace("~", "~0").replace("/", "~1") for step in path)
         fields.setdefault(_shortened(pointer), _shortened(reason))
     return fields
+
+
+def _with_alias_path(problem: Problem, root: Shape) -> JsonPath:
+    if len(problem.lacks) > 1:
+        records = (shape for shape in walk(root) if isinstance(shape, RecordShape))
+        for alias in (path for shape in records for field, _ in shape.slots.values() for path in field.aliases):
+            if problem.lacks[-len(alias) :] == alias != problem.path[-len(alias) :]:
+                return (*problem.path[:-1], *alias)
+    return problem.path
 
 
 def _shortened(text: str) -> str:
@@ -213,8 +226,23 @@ def _has_seen_other_fields(error: object) -> bool:
     return any(type(value).__name__ == "ValidationInfo" for frame, _ in frames for value in frame.f_locals.values())
 
 
+def _outline(error: BaseException) -> str:
+    """Returns the literal parts of a message, such as "total … is over the limit" for one from an f-string.
+
+    Such a part borders on a value with a space, unlike a constant with which the code compares the value.
+    """
+    if literal := _literal(error):
+        return literal
+    parts = sorted({part for part in _constants(error) if part != part.strip() != ""}, key=len, reverse=True)
+    pieces = re.split(f"({'|'.join(map(re.escape, parts))})", _words(error)) if parts else []
+    outline = "".join(piece if index % 2 or not piece else "…" for index, piece in enumerate(pieces))
+    return outline if any(map(str.isalpha, outline)) else _NOT_VALID
+
+
 def _literal(error: object) -> str:
-    if not isinstance(error, BaseException):
-        return ""
-    constants = (constant for frame, _ in walk_tb(error.__traceback__) for constant in frame.f_code.co_consts)
-    return str(error) if str(error) in constants else ""
+    return str(error) if isinstance(error, BaseException) and str(error) in _constants(error) else ""
+
+
+def _constants(error: BaseException) -> set[str]:
+    frames = walk_tb(error.__traceback__)
+    return {constant for frame, _ in frames for constant in frame.f_code.co_consts if type(constant) is str}

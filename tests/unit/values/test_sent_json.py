@@ -211,7 +211,7 @@ def test_a_refusal_quotes_nothing_that_is_masked():
     assert "hunter" not in str(fields)
     assert fields["/account/iban"] == "FR1 is not a German IBAN"
     assert refusal({"password": "a", "pin": "1"}, Login) == {"/pin": "a PIN has four digits"}
-    assert refusal({"iban": "FR1"}, Masked[Account]) == {"/iban": "the value is not valid"}
+    assert refusal({"iban": "FR1"}, Masked[Account]) == {"/iban": "… is not a German IBAN"}
     assert built('{"password": "a"}', Login).password.get_secret_value() == "a"
 
 
