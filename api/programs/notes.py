@@ -46,6 +46,9 @@ PLAIN: Final = "plain"
 UNBUILT: Final = "json"
 """The claim of a value that is a sender's JSON text, from which a worker has yet to build it."""
 
+KEPT_KEY: Final = "$kept"
+"""In such an answer, it has the fields that the sender has left as the form shows them, under the form's keys."""
+
 CLASS_CHECK: Final = "class_check"
 """Occurs in a module if one of its notes has a `ClassCheck`."""
 

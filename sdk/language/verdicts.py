@@ -1,5 +1,6 @@
 """Answers a node's question about a value from outside, with the class in a task's signature."""
 
+import json
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
@@ -11,7 +12,7 @@ lazy import msgspec
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.verdicts_pb2 import ValueQuestion, ValueVerdict
-from konik.api.programs.notes import BUILT, PLAIN, UNBUILT
+from konik.api.programs.notes import BUILT, KEPT_KEY, PLAIN, UNBUILT
 from konik.objectstore.names import Owner
 from konik.sdk.errors import ValueAccessError, ValueConversionError
 from konik.sdk.language.forms import form_fields
@@ -24,7 +25,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import as_plain, revalidated, to_value
-from konik.sdk.values.records import JsonPath, read_at, record_of
+from konik.sdk.values.records import MISSING, Field, JsonPath, part_at, read_at, record_of
 from konik.sdk.values.schema import holds_envelope
 
 _WRONG_PARTS_MAX: Final = 50
@@ -101,17 +102,35 @@ def _written_by_sdk(question: ValueQuestion, annotation: Any) -> object:
 def _as_json(question: ValueQuestion, annotation: Any) -> str:
     sent: VariableValue = question.value
     text = sent.json_obj or sent.json_arr or msgspec.json.encode(as_plain(sent), enc_hook=str).decode()
-    return _with_aliases(text, annotation) if question.is_answer and sent.claim != UNBUILT else text
+    if not question.is_answer:
+        return text
+    members = _members(text)
+    if sent.claim != UNBUILT:
+        return _with_fields({}, members, annotation)
+    return text if (kept := members.pop(KEPT_KEY, None)) is None else _with_fields(members, _members(kept), annotation)
 
 
-def _with_aliases(text: str, form: type) -> str:
-    """Moves the fields of a form from their own keys to those at which its class looks for them."""
-    members: Any = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
-    fields = (field for field in record_of(form).fields.values() if field.written in members)
-    moved = [(read_at(form, field), _as_declared(members.pop(field.written), field.type)) for field in fields]
+def _members(text: str | msgspec.Raw) -> dict[str, msgspec.Raw]:
+    try:
+        return msgspec.json.decode(text, type=dict[str, msgspec.Raw])
+    except msgspec.DecodeError:
+        raise WrongFields({"": "an object is expected"}) from None
+
+
+def _with_fields(sent: dict[str, msgspec.Raw], fields: dict[str, msgspec.Raw], form: type) -> str:
+    """Adds a form's fields to a sender's own JSON, at the paths at which the class looks for them."""
+    document = json.loads(msgspec.json.encode(sent))
+    known = [field for field in record_of(form).fields.values() if field.written in fields]
+    members: Any = {key: item for key, item in fields.items() if all(key != field.written for field in known)} | sent
+    omitted = (field for field in known if not _is_given(field, document))
+    moved = [(read_at(form, field), _as_declared(fields[field.written], field.type)) for field in omitted]
     for path, member in sorted(moved, key=lambda pair: len(pair[0])):  # A path can lead into another field.
         members = _placed(members, path, member)
     return msgspec.json.encode(members).decode()
+
+
+def _is_given(field: Field, document: object) -> bool:
+    return any(part_at(document, path) is not MISSING for path in (*field.aliases, (field.name,), (field.argument,)))
 
 
 def _as_declared(member: msgspec.Raw, annotation: Any) -> msgspec.Raw:

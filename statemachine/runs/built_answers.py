@@ -9,7 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import Key
 from konik.api.programs.notes import VALIDATED
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.runs import class_verdicts
+from konik.statemachine.runs import class_verdicts, own_values
 from konik.statemachine.runs.class_verdicts import Building, Receiver
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.wf_runs import Run
@@ -70,7 +70,8 @@ def _as_proposed(run: Run, form: UserTaskRun, sent: _Fields, built: _Fields) -> 
     proposed = {name: without_tags(value) for name, value in form.initial.items()}
 
     def changed_in(fields: _Fields) -> set[str]:
-        return {name for name in proposed.keys() & fields.keys() if without_tags(fields[name]) != proposed[name]}
+        own = {name: own_values.unserialized(run.context, fields[name]) for name in sorted(proposed.keys() & fields)}
+        return {name for name, value in own.items() if without_tags(value) != proposed[name]}
 
     if not (suspects := changed_in(built) & (sent.keys() - changed_in(sent))):
         return {}
@@ -84,6 +85,8 @@ def _as_proposed(run: Run, form: UserTaskRun, sent: _Fields, built: _Fields) -> 
             raise
         return {}  # A proposal need not be valid.
     kept = {name: deepcopy(form.initial[name]) for name in sorted(suspects & changed_in(again or {}))}
-    for value in kept.values():
+    for name, value in kept.items():
         value.claim = VALIDATED
+        if built[name].tags == own_values.AS_ITSELF:
+            value.tags = own_values.AS_ITSELF
     return kept

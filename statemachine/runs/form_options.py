@@ -13,7 +13,7 @@ from konik.api.programs import durations
 from konik.api.programs.steps import forms
 from konik.statemachine import limits, version
 from konik.statemachine.programs.codec import times
-from konik.statemachine.runs import failures, form_secrets
+from konik.statemachine.runs import failures, form_secrets, own_values
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
@@ -37,13 +37,14 @@ def fill(at: At, form: UserTaskRun) -> None:
     node = at.plan.node.user_task
     if title := string(at, node.title):
         form.title = MASK.str if at.run.masks(node.title) else one_line(title)
-    if (shown := _only_item(at, node.shown)) is not None:
+    if (shown := _only_item(_evaluated(at, node.shown))) is not None:
         form.shown.CopyFrom(MASK if at.run.masks(node.shown) else _value(shown))
     hide(at, form)
     form.is_secret = node.is_secret
     if node.fixed and at.run.masks(node.initial):
         raise invalid_option("the run is masked as a whole, so its form cannot show the fields that are Fixed()")
-    if isinstance(initial := _only_item(at, node.initial), dict) and not at.run.masks(node.initial):
+    initial = _only_item(own_values.unserialized(at.run.context, _evaluated(at, node.initial)))
+    if isinstance(initial, dict) and not at.run.masks(node.initial):
         _propose(at, form, initial)
     if node.HasField("excluded"):
         names = _without_absent_starter(at, json_text.from_value(_evaluated(at, node.excluded)))
@@ -86,8 +87,8 @@ def _evaluated(at: At, option: VariableAssignment) -> VariableValue:
     return value
 
 
-def _only_item(at: At, option: VariableAssignment) -> Json:
-    items = json_text.from_value(_evaluated(at, option))
+def _only_item(option: VariableValue) -> Json:
+    items = json_text.from_value(option)
     return items[0] if isinstance(items, list) and items else None
 
 

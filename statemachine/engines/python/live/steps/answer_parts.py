@@ -9,7 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.notes import ITEM
 from konik.statemachine import version
 from konik.statemachine.programs.codec.checks import pointer
-from konik.statemachine.runs import entrances, form_secrets, ownership
+from konik.statemachine.runs import entrances, form_secrets, own_values, ownership
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.values import work
 from konik.statemachine.values.text import json_text
@@ -24,7 +24,7 @@ def wrong(at: At, form: UserTaskRun, results: Mapping[str, VariableValue]) -> di
     for path in at.plan.node.user_task.fixed:
         name, *inside = cast(list[Json], json_text.parse(path))
         if isinstance(name, str) and name in form.initial:
-            given = results.get(name, VariableValue())
+            given = own_values.unserialized(at.run.context, results.get(name, VariableValue()))
             at.run.context.spend(work.of_walking(given) + work.of_walking(form.initial[name]))
             documents = json_text.from_value(form.initial[name]), json_text.from_value(given)
             found |= _changes(*documents, inside, pointer("", name))

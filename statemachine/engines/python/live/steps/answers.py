@@ -9,7 +9,7 @@ from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
-from konik.api.programs.notes import BUILT, PLAIN, UNBUILT, VALIDATED
+from konik.api.programs.notes import BUILT, KEPT_KEY, PLAIN, UNBUILT, VALIDATED
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions import checks
@@ -75,7 +75,7 @@ def as_sent(context: Context, results: Mapping[str, VariableValue]) -> VariableV
         return None
     if texts:
         members = [f"{json_text.write(name)}:{text}" for name, text in sorted(texts.items())]
-        members += [joined.json_obj[1:-1]] if formed else []
+        members += [f"{json_text.write(KEPT_KEY)}:{joined.json_obj}"] if formed else []
         return VariableValue(json_obj=f"{{{','.join(members)}}}", claim=UNBUILT)
     claims = {value.claim for value in formed.values()}
     if not joined.claim and (claim := next((known for known in (BUILT, PLAIN) if known in claims), None)):
