@@ -1,5 +1,6 @@
 """Finds the code and the settings with which a class builds its instances, and which the cluster cannot run."""
 
+import builtins
 import dataclasses
 import inspect
 import uuid
@@ -95,7 +96,7 @@ def _is_run_by_programs(factory: Any) -> bool:
     code = factory.__code__
     if code.co_argcount or code.co_freevars or not _UUIDS_OF_THE_HOST.isdisjoint(code.co_names):
         return False
-    outside = factory.__builtins__ | globals_of(factory, code.co_names)
+    outside = vars(builtins) | globals_of(factory, code.co_names)
     return all(_is_standard(outside[name]) for name in code.co_names if name in outside)
 
 

@@ -24,7 +24,7 @@ def problems(value: Any, document: Any, place: JsonPath = ()) -> Iterator[Proble
 
 
 def _of_fields(record: Any, document: dict[Any, Any], place: JsonPath) -> Iterator[Problem]:
-    kind = class_of(record)
+    kind: Any = class_of(record)
     fields = record_of(kind).fields.values()
     paths = {field.name: read_at(kind, field) for field in fields}
     is_checked = library_of(kind) == "pydantic" and kind.model_config.get("extra") != "allow"
