@@ -227,8 +227,9 @@ def test_the_service_of_the_guide(shop):
     for id in ("17", "17", "18"):
         placed = call("POST", "/orders", {"id": id, "customer": "Ada", "address": "Oslo"})
         assert (placed.status_code, placed.json()) == (202, {"run": f"order-{id}"})
-    for address in ("Rome", "Paris"):
-        assert call("PUT", "/orders/17/address", address, **{"Idempotency-Key": "k"}).json() == {"shipping_cents": 400}
+    for _ in range(2):
+        assert call("PUT", "/orders/17/address", "Rome", **{"Idempotency-Key": "k"}).json() == {"shipping_cents": 400}
+    assert "other content" in call("PUT", "/orders/17/address", "Paris", **{"Idempotency-Key": "k"}).json()["detail"]
     assert call("PUT", "/orders/17/address", "Atlantis").json() == {"detail": "no carrier goes to Atlantis"}
     assert call("GET", "/orders/17").json() == {"stage": "awaiting payment", "address": "Rome"}
 
