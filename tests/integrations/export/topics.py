@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from confluent_kafka import TIMESTAMP_CREATE_TIME, Consumer
+from confluent_kafka import TIMESTAMP_CREATE_TIME, Consumer, KafkaError
 from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -45,6 +45,7 @@ def names(prefix: str) -> list[str]:
 def consume(brokers: str, prefix: str, is_complete: Callable[[list[Consumed]], bool]) -> list[Consumed]:
     """Reads both topics in a new consumer group, until `is_complete` holds and every partition is at its end."""
     settings = {"group.id": uuid.uuid4().hex, "auto.offset.reset": "earliest", "isolation.level": "read_committed"}
+    settings["topic.metadata.refresh.interval.ms"] = "1000"
     consumer = Consumer({"bootstrap.servers": brokers, "fetch.wait.max.ms": 50, **settings})
     consumer.subscribe(names(prefix))
     found: list[Consumed] = []
@@ -53,6 +54,8 @@ def consume(brokers: str, prefix: str, is_complete: Callable[[list[Consumed]], b
         while (batch := consumer.consume(1000, timeout=1)) or not is_complete(found):
             assert time.monotonic() < deadline, f"the topics are incomplete after {len(found)} records"
             for message in batch:
+                if message.error() and message.error().code() == KafkaError.UNKNOWN_TOPIC_OR_PART:
+                    continue  # A busy broker learns of a new topic late.
                 assert message.error() is None, message.error()
                 kind, timestamp_ms = message.timestamp()
                 assert (kind, message.headers()) == (TIMESTAMP_CREATE_TIME, None)
