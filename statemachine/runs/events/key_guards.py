@@ -95,8 +95,10 @@ def release_wait(context: Context, wait: NodeRun) -> None:
 def on_wait_dropped(context: Context, run: bytes, wait: NodeRun) -> None:
     """A run that drops its history keeps the guards of its latest waits. `run` is its key prefix."""
     if wait.external_event.keeps_guard:
-        row = _key_of(wait).SerializeToString(deterministic=True)
-        if (oldest := memory.append(context, run + keys.PART_KEPT_GUARD, row)) is not None:
+        prefix, row = run + keys.PART_KEPT_GUARD, _key_of(wait).SerializeToString(deterministic=True)
+        if memory.is_newest(context, prefix, row):  # A loop waits for one key again and again.
+            release_dropped(context, row)
+        elif (oldest := memory.append(context, prefix, row)) is not None:
             release_dropped(context, oldest)
 
 
@@ -107,8 +109,7 @@ def release_dropped(context: Context, row: bytes) -> None:
 def _hold(run: Run, row: bytes) -> None:
     """The run lists only its latest keys. The others count it as a taker until their guards end."""
     prefix = run.prefix + keys.PART_HELD_KEY
-    newest = run.context.txn.first(prefix, keys.after(prefix))
-    if newest is None or newest[1] != row:
+    if not memory.is_newest(run.context, prefix, row):
         memory.append(run.context, prefix, row)
         run.wf_run.holds_event_keys = True
         run.save()

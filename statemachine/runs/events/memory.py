@@ -30,6 +30,11 @@ def set_received(context: Context, run: bytes, digests: bytes) -> None:
         context.txn.put(run + keys.PART_EVENT_IDS, digests[-limits.EVENT_IDS_KEPT * _DIGEST_BYTES :])
 
 
+def is_newest(context: Context, prefix: bytes, record: bytes) -> bool:
+    newest = context.txn.first(prefix, keys.after(prefix))
+    return newest is not None and newest[1] == record
+
+
 def append(context: Context, prefix: bytes, record: bytes) -> bytes | None:
     """Adds a record to a list, and returns the one that it displaces. The numbers fall, so the newest is the first."""
     newest = context.txn.first(prefix, keys.after(prefix))
