@@ -420,6 +420,15 @@ class Records:
                 past.append(thread.failure)
         return {each.message for each in past if each.failure_name == "VAR_ERROR" or each.HasField("raising_thread")}
 
+    def is_guard_of_abandoned_wait(self, timer):
+        """As in `REWOUND`, the twin's wait may have ended at another time, from which the guard's day counts."""
+        guarded = timer.key_guard.external_event_def_id, timer.key_guard.key
+        return timer.HasField("key_guard") and any(
+            (each.external_event.external_event_def_id, each.external_event.correlation_key) == guarded
+            and self._is_in_abandoned_group(*place(each.id)[:2])
+            for each in self["PART_NODE_RUN"]
+        )
+
     def _is_in_abandoned_group(self, run, number):
         for stored in self["PART_INACTIVE_THREAD_RUN"]:
             if (stored.id.wf_run_id.id, stored.id.thread_run_number) == (run, number):
@@ -480,7 +489,7 @@ def differences(run, twin, before):
         for (key, one), (other_key, other) in (
             zip(ours, theirs, strict=True) if table in _TYPES and table not in COUNTED else ()
         ):
-            if table == "TIMER" and key[:9] != other_key[:9]:
+            if table == "TIMER" and key[:9] != other_key[:9] and not before.is_guard_of_abandoned_wait(one):
                 yield table, f"{_brief(one)} is due {int.from_bytes(key[:9]) - int.from_bytes(other_key[:9])} ms later"
             elif one is not other:
                 for name, found, expected in _fields(one, other, before.exempt(table, key, one)):
