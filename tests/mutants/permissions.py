@@ -287,7 +287,7 @@ MUTANTS = (
     Mutant(
         "a secret ballot hides the values of others",
         "konik.statemachine.runs.form_secrets",
-        "    votes.keep_only_values_of(form, reader.principal)\n",
+        "    votes.keep_only_values_of(form, person)\n",
         "",
         "workflows/test_votes.py::test_no_voter_reads_anothers_secret_answer_or_draft",
     ),
