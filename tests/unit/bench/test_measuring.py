@@ -174,7 +174,7 @@ def measure_failover(cluster: Any, miniature: Any, bars: Any, monkeypatch: Any) 
     def kill(pid: int, number: int) -> None:
         dying.append(asyncio.ensure_future(miniature.kill_leader()))
 
-    monkeypatch.setattr(failover.os, "kill", kill)
+    monkeypatch.setattr(failover, "os", SimpleNamespace(kill=kill))
 
     async def measure(kills: int = 1) -> Report:
         return await failover.measure(
