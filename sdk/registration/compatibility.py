@@ -254,6 +254,8 @@ class _Comparison:
                 return list(self._member_problems(name, one, another))
             case RecordRef(id), RecordRef(other_id):
                 return self._class_problems(id, other_id)
+            case (Opaque(name, "any"), Opaque(same, OneOf())) | (Opaque(name, OneOf()), Opaque(same, "any")):
+                return _unless(name == same)  # Release 0.8.0 has not described the members of such an enum.
             case Opaque() as sent, Opaque() as taken if sent.carrier and taken.carrier:
                 return _unseen(self._compare(carrier_of(sent), carrier_of(taken))) + _unless(sent.name == taken.name)
             case Opaque(_, carrier), _ if carrier:

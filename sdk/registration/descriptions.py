@@ -21,7 +21,7 @@ from konik.sdk.values.codec.containers import Array, Dictionary
 from konik.sdk.values.codec.delegated import Delegated
 from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson
-from konik.sdk.values.codec.wrappers import Converted
+from konik.sdk.values.codec.wrappers import Converted, Unsupported
 from konik.sdk.values.records import STRUCTS, validation_of
 from konik.sdk.values.type_json import parse_type, type_json
 from konik.sdk.values.type_tree import UTF8_BYTES, Field, Members, OneOf, Record, Type
@@ -127,6 +127,8 @@ class DetailedDescriber(Describer):
                 return ["opaque", shape.name, self(shape.carrier)]
             case Delegated():
                 return ["opaque", "a field that pydantic writes", self(shape.declared)]
+            case Unsupported() if isinstance(shape.kind, enum.EnumType):  # pydantic writes it, but its members matter.
+                return ["opaque", shape.name, self(shape_of(shape.kind, Dialect.JSON))]
             case _ if shape.kind is bytes and shape.form == "text" and shape.dialect is Dialect.PYDANTIC:
                 return UTF8_BYTES
             case _:
