@@ -10,6 +10,7 @@ from konik.api.pb.queries_pb2 import SearchUserTaskRunRequest, UserTaskRunIdList
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.sdk import (
     Event,
+    FailedPrecondition,
     RunFailed,
     ask,
     first,
@@ -156,10 +157,13 @@ def test_first_gives_the_first_result_and_the_others_take_no_events():
     cluster = Cluster(races)
     run = cluster.start(races)
     cluster.send(moved, "o-1", "Rome")
-    cluster.send(paid, "o-1", "visa")
+    with pytest.raises(FailedPrecondition, match="stopped waiting"):
+        cluster.send(paid, "o-1", "visa")
     with rehearse({"moved": ["Rome"]}):
         assert run.result == races() == "Rome"
-    assert cluster.start(races).result == "visa"
+    run = cluster.start(races)
+    cluster.send(paid, "o-1", "visa")
+    assert run.result == "visa"
     run = cluster.start(races)
     cluster.skip(HOUR)
     assert run.result is races() is None

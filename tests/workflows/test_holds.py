@@ -22,7 +22,7 @@ item = Event("item", str, queue=9)
 checked_out = Event("checked-out", str, queue=9)
 coupon = Event("coupon", str, expires=LIMIT)
 moved = Event("moved", str)
-reviewed = Event("reviewed", str)
+reviewed = Event("reviewed", str, before_run=True)
 review = Request("review", str, reply=str)
 
 HOLDS = ("pause", "handler")
