@@ -1,4 +1,4 @@
-"""A constraint gets the verdict of the library that declares it, wherever it stands and whoever sends the value."""
+"""A constraint gets the verdict of the library that declares it, in every position and for every sender."""
 
 import random
 from dataclasses import make_dataclass
